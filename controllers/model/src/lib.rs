@@ -24,7 +24,7 @@ pub use author::{Author, Identity, Signature};
 pub use delivery::{Change, Delivery, Operation, Snapshot};
 pub use files::{
     Content, ContentId, Contents, Directory, FileChange, FileEntry, FileTree, Files, FilesInMemory,
-    LARGEST_FILE, Node, ReadError, Unusable,
+    LARGEST_FILE, Named, Node, Nodes, ReadError, Unusable,
 };
 pub use layout::{Layout, LayoutMode, RenderRoot};
 pub use name::{

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use gix::ObjectId;
 use gix::objs::tree::EntryKind;
 use model::{
-    CommitId, Content, ContentId, Directory, FileEntry, Files, FolderPath, LARGEST_FILE, Node,
-    ReadError, RepoPath, Unusable,
+    CommitId, Content, ContentId, Directory, FileEntry, Files, FolderPath, LARGEST_FILE, Named,
+    Node, Nodes, ReadError, RepoPath, Unusable,
 };
 
 use crate::error::StoreError;
-use crate::store::{Base, Objects, common_end, common_start};
+use crate::store::{Derivation, Objects};
 
 /// The deepest nesting that is read, far above what people make and below what a stack holds.
 const DEEPEST: usize = 128;
@@ -149,64 +149,97 @@ fn directory(
     {
         return Ok(Arc::clone(before));
     }
-    if let Some(before) = before
-        && let Some(directory) = spliced(objects, &id, prefix, before)?
-    {
-        return Ok(Arc::new(directory));
-    }
-    let mut directory = Directory {
-        id: Some(content_id),
-        ..Directory::default()
+    let mut reading = Reading {
+        objects,
+        prefix,
+        depth,
+        before: before.map(|before| &before.nodes),
+        left_out: 0,
+        unusable: Vec::new(),
     };
-    objects.tree(&id, |tree| {
-        directory.nodes.reserve(tree.entries.len());
-        let mut known = Known::among(before);
-        for entry in &tree.entries {
-            let id = entry.oid.to_owned();
-            let (name, old) = match named(entry.filename, prefix, &mut known) {
-                Ok(named) => named,
-                Err(rule) => {
-                    directory.left_out += 1;
-                    let kind = entry.mode.kind();
-                    let name = entry.filename.to_vec();
-                    unusable(
-                        objects,
-                        (kind, id),
-                        name,
-                        rule,
-                        depth,
-                        &mut directory.unusable,
-                    )?;
-                    continue;
-                }
-            };
-            let node = match entry.mode.kind() {
-                EntryKind::Tree if depth == 0 => {
-                    directory.left_out += 1;
-                    continue;
-                }
-                EntryKind::Tree => {
-                    let old = match old {
-                        Some(Node::Folder(old)) => Some(old),
-                        Some(Node::Entry(_)) | None => None,
-                    };
-                    let below = joined(prefix, &name);
-                    let folder = self::directory(objects, id, &below, depth - 1, old)?;
-                    directory.left_out += folder.left_out;
-                    Node::Folder(folder)
-                }
-                kind @ (EntryKind::Link
-                | EntryKind::Commit
-                | EntryKind::Blob
-                | EntryKind::BlobExecutable) => Node::Entry(file_entry(kind, &id)),
-            };
-            directory.nodes.push((name, node));
+    let nodes = match (before, objects.derivation(&id)) {
+        // What was left out is only counted, so a change cannot tell what becomes of it.
+        (Some(before), Some(made))
+            if before.id == Some(ContentId::new(made.base.as_bytes())) && before.left_out == 0 =>
+        {
+            reading.changes(before.nodes.clone(), made)?
         }
-        Ok(())
-    })?;
-    // Git sorts a folder as if its name ended with a slash.
-    directory.nodes.sort_by(|(a, _), (b, _)| a.cmp(b));
-    Ok(Arc::new(directory))
+        _ => reading.whole(&id)?,
+    };
+    Ok(Arc::new(Directory {
+        id: Some(content_id),
+        nodes,
+        left_out: reading.left_out,
+        unusable: reading.unusable,
+    }))
+}
+
+/// One folder while it is read.
+struct Reading<'a> {
+    objects: &'a Objects,
+    prefix: &'a str,
+    /// How many levels below it are still read.
+    depth: usize,
+    /// What it held in an earlier commit.
+    before: Option<&'a Nodes>,
+    left_out: usize,
+    unusable: Vec<Unusable>,
+}
+
+impl Reading<'_> {
+    /// Reads every entry.
+    fn whole(&mut self, id: &ObjectId) -> Result<Nodes, StoreError> {
+        let mut nodes = Vec::new();
+        for entry in self.objects.tree(id)?.entries() {
+            nodes.extend(self.entry(entry.filename, entry.mode.kind(), entry.oid.to_owned())?);
+        }
+        Ok(nodes.into())
+    }
+
+    /// Reads only the entries that edits of ours changed in the folder before.
+    fn changes(&mut self, mut nodes: Nodes, made: &Derivation) -> Result<Nodes, StoreError> {
+        for change in &made.changes {
+            let after = match change.after {
+                Some((mode, id)) => self.entry(&change.name, mode.kind(), id)?,
+                None => None,
+            };
+            match after {
+                Some((name, node)) => nodes.insert(name, node),
+                None => drop(nodes.remove(&change.name.to_string())),
+            }
+        }
+        Ok(nodes)
+    }
+
+    /// Reads one entry, or notes that it is left out.
+    fn entry(
+        &mut self,
+        name: &[u8],
+        kind: EntryKind,
+        id: ObjectId,
+    ) -> Result<Option<Named>, StoreError> {
+        let (objects, depth) = (self.objects, self.depth);
+        let (name, old) = match named(name, self.prefix, self.before) {
+            Ok(named) => named,
+            Err(rule) => {
+                self.left_out += 1;
+                let found = &mut self.unusable;
+                unusable(objects, (kind, id), name.to_vec(), rule, depth, found)?;
+                return Ok(None);
+            }
+        };
+        if kind != EntryKind::Tree {
+            return Ok(Some((name, Node::Entry(file_entry(kind, &id)))));
+        }
+        if depth == 0 {
+            self.left_out += 1;
+            return Ok(None);
+        }
+        let below = joined(self.prefix, &name);
+        let folder = directory(objects, id, &below, depth - 1, old.and_then(Node::folder))?;
+        self.left_out += folder.left_out;
+        Ok(Some((name, Node::Folder(folder))))
+    }
 }
 
 /// Notes an entry that no path of ours can hold, or what lies below it.
@@ -226,14 +259,12 @@ fn unusable(
     if depth == 0 {
         return Ok(());
     }
-    objects.tree(&id, |tree| {
-        for entry in &tree.entries {
-            let below = [&name, &b"/"[..], entry.filename].concat();
-            let entry = (entry.mode.kind(), entry.oid.to_owned());
-            unusable(objects, entry, below, rule, depth - 1, found)?;
-        }
-        Ok(())
-    })
+    for entry in objects.tree(&id)?.entries() {
+        let below = [&name, &b"/"[..], entry.filename].concat();
+        let entry = (entry.mode.kind(), entry.oid.to_owned());
+        unusable(objects, entry, below, rule, depth - 1, found)?;
+    }
+    Ok(())
 }
 
 /// Returns what stands under a name that is no folder.
@@ -248,105 +279,6 @@ fn file_entry(kind: EntryKind, id: &ObjectId) -> FileEntry {
     }
 }
 
-/// Makes a folder out of the one before, where it was made from that by edits of ours: only the entries between
-/// what both start and end with are read. Answers `None` where a folder is among the entries, since Git sorts
-/// those in another way, or a name that we cannot hold.
-fn spliced(
-    objects: &Objects,
-    id: &ObjectId,
-    prefix: &str,
-    before: &Directory,
-) -> Result<Option<Directory>, StoreError> {
-    let Some((after, base)) = objects.made_from(id) else {
-        return Ok(None);
-    };
-    if before.id != Some(ContentId::new(base.id.as_bytes())) || before.left_out > 0 {
-        return Ok(None);
-    }
-    // A mode of six digits, a space, the name, a zero byte and an id.
-    let length = |(name, _): &(Arc<str>, Node)| 6 + 1 + name.len() + 1 + id.as_bytes().len();
-    let is_file = |(_, node): &(Arc<str>, Node)| matches!(node, Node::Entry(_));
-    let nodes = &before.nodes;
-    let total: usize = nodes.iter().map(length).sum();
-    if !nodes.iter().all(is_file) || total != base.bytes.len() {
-        return Ok(None);
-    }
-    let start = common_start(&base.bytes, &after.bytes);
-    let end = common_end(&base.bytes[start..], &after.bytes[start..]);
-    let (first, from) = whole(nodes.iter().map(length), start);
-    let (last, until) = whole(nodes.iter().rev().map(length), end);
-    let middle = Base {
-        id: *id,
-        bytes: after.bytes[from..after.bytes.len() - until].into(),
-    };
-    let mut spliced = Vec::with_capacity(nodes.len() + 1);
-    spliced.extend_from_slice(&nodes[..first]);
-    for entry in objects.tree_entries(&middle) {
-        let (entry, _) = entry?;
-        let name = std::str::from_utf8(entry.filename);
-        let kind = entry.mode.kind();
-        let (Ok(name), true) = (name, kind != EntryKind::Tree) else {
-            return Ok(None);
-        };
-        if check(prefix, name).is_err() {
-            return Ok(None);
-        }
-        let id = entry.oid.to_owned();
-        spliced.push((name.into(), Node::Entry(file_entry(kind, &id))));
-    }
-    spliced.extend_from_slice(&nodes[nodes.len() - last..]);
-    Ok(Some(Directory {
-        id: Some(ContentId::new(id.as_bytes())),
-        nodes: spliced,
-        left_out: 0,
-        unusable: Vec::new(),
-    }))
-}
-
-/// Counts how many lengths fit into a total, and how much of it they take.
-fn whole(lengths: impl Iterator<Item = usize>, total: usize) -> (usize, usize) {
-    let (mut count, mut taken) = (0, 0);
-    for length in lengths {
-        if taken + length > total {
-            break;
-        }
-        count += 1;
-        taken += length;
-    }
-    (count, taken)
-}
-
-/// The names of a folder that were looked at before.
-struct Known<'a> {
-    nodes: &'a [(Arc<str>, Node)],
-    /// Where the next one probably is, because both sides have nearly the same order.
-    next: usize,
-}
-
-impl<'a> Known<'a> {
-    fn among(before: Option<&'a Arc<Directory>>) -> Self {
-        Self {
-            nodes: before.map_or(&[], |before| &before.nodes),
-            next: 0,
-        }
-    }
-
-    fn find(&mut self, name: &[u8]) -> Option<&'a (Arc<str>, Node)> {
-        let compare = |(other, _): &(Arc<str>, Node)| other.as_bytes().cmp(name);
-        let is_next = self
-            .nodes
-            .get(self.next)
-            .is_some_and(|node| compare(node).is_eq());
-        let at = if is_next {
-            self.next
-        } else {
-            self.nodes.binary_search_by(compare).ok()?
-        };
-        self.next = at + 1;
-        Some(&self.nodes[at])
-    }
-}
-
 /// Returns a name of a folder with what stood there before.
 ///
 /// # Errors
@@ -354,12 +286,12 @@ impl<'a> Known<'a> {
 fn named<'a>(
     name: &[u8],
     prefix: &str,
-    known: &mut Known<'a>,
+    before: Option<&'a Nodes>,
 ) -> Result<(Arc<str>, Option<&'a Node>), &'static str> {
-    if let Some((name, old)) = known.find(name) {
+    let name = std::str::from_utf8(name).map_err(|_| "it must be UTF-8")?;
+    if let Some((name, old)) = before.and_then(|before| before.get(name)) {
         return Ok((Arc::clone(name), Some(old)));
     }
-    let name = std::str::from_utf8(name).map_err(|_| "it must be UTF-8")?;
     check(prefix, name).map(|()| (Arc::from(name), None))
 }
 

@@ -50,7 +50,7 @@ impl Folder {
             if directory.left_out == 0 {
                 continue;
             }
-            for (name, node) in &directory.nodes {
+            for (name, node) in directory.nodes.iter() {
                 if let Node::Folder(folder) = node {
                     open.push((format!("{below}{name}/"), folder));
                 }

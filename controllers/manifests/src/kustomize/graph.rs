@@ -145,12 +145,12 @@ pub fn readers_of(
 }
 
 fn find_folders(
-    nodes: &[(Arc<str>, Entry)],
+    nodes: &model::Nodes,
     path: &str,
     is_looked_into: &impl Fn(&str) -> bool,
     found: &mut BTreeSet<FolderPath>,
 ) {
-    for (name, node) in nodes {
+    for (name, node) in nodes.iter() {
         match node {
             Entry::Entry(_) if FILE_NAMES.contains(&&**name) => {
                 let path = if path.is_empty() { "." } else { path };

@@ -138,7 +138,7 @@ fn find_folders(
 }
 
 fn folders_in(files: &Files, path: &FolderPath) -> Vec<String> {
-    let nodes = files.folder(path).map(|folder| &folder.nodes);
+    let nodes = files.folder(path).map(|folder| folder.nodes.iter());
     nodes
         .into_iter()
         .flatten()

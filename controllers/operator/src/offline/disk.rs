@@ -75,6 +75,7 @@ struct Listing {
 impl Listing {
     fn directory(&mut self, place: &Path, prefix: &str, depth: usize) -> Result<Directory> {
         let mut found = Directory::default();
+        let mut nodes = Vec::new();
         let failed = || cannot_read(place);
         for entry in fs::read_dir(place).with_context(failed)? {
             let entry = entry.with_context(failed)?;
@@ -86,12 +87,12 @@ impl Listing {
                     if let Node::Folder(folder) = &node {
                         found.left_out += folder.left_out;
                     }
-                    found.nodes.push((name, node));
+                    nodes.push((name, node));
                 }
                 None => found.left_out += 1,
             }
         }
-        found.nodes.sort_by(|(a, _), (b, _)| a.cmp(b));
+        found.nodes = nodes.into();
         Ok(found)
     }
 

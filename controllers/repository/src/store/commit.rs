@@ -52,11 +52,7 @@ pub(super) fn add(
     }
     let id = gix::objs::compute_hash(objects.hash_kind(), Kind::Commit, &bytes)
         .map_err(|error| objects.damage(format!("a commit cannot be named: {error}")))?;
-    let object = NewObject {
-        kind: Kind::Commit,
-        bytes: bytes.into(),
-        base: None,
-    };
+    let object = NewObject::Commit(bytes.into());
     objects.add(BTreeMap::from([(id, object)]))?;
     Ok(id)
 }

@@ -3,113 +3,61 @@
 //! A large folder differs from its state before in a few entries. Sent whole it would cost the compression and
 //! the transfer of all its entries each time, none of which compress well.
 
-use super::ends::{common_end, common_start};
-
 /// The most that one instruction copies, so that its size fits into two bytes.
 const LONGEST_COPY: usize = 0xffff;
 /// The most that one instruction inserts.
 const LONGEST_INSERT: usize = 0x7f;
-/// What is sent as it is, rather than compared entry by entry.
-const SHORT: usize = 1024;
 
-/// Describes a tree by the tree that it was made from. `hash` is the length of an id in bytes; `None` when they
-/// differ in much and one of the two is no tree.
-pub(super) fn between(base: &[u8], tree: &[u8], hash: usize) -> Option<Vec<u8>> {
-    let mut delta = Delta::default();
-    delta.length(base.len());
-    delta.length(tree.len());
-    let start = common_start(base, tree);
-    let end = common_end(&base[start..], &tree[start..]);
-    let middle = &tree[start..tree.len() - end];
-    if middle.len() <= SHORT {
-        // One entry is another one, as after most edits.
-        delta.copy(0, start);
-        delta.insert(middle);
-        delta.copy(base.len() - end, end);
-        return Some(delta.finish());
-    }
-    let (mut old, mut new) = (0, 0);
-    while new < tree.len() {
-        let entry = entry(tree, new, hash)?;
-        // Entries before this one are gone; both trees have the same order.
-        while old < base.len() {
-            let before = self::entry(base, old, hash)?;
-            if before.bytes == entry.bytes || before.name >= entry.name {
-                break;
-            }
-            old += before.bytes.len();
-        }
-        let before = (old < base.len()).then(|| self::entry(base, old, hash));
-        match before.flatten() {
-            Some(before) if before.bytes == entry.bytes => {
-                delta.copy(old, before.bytes.len());
-                old += before.bytes.len();
-            }
-            Some(before) if before.name == entry.name => {
-                delta.insert(entry.bytes);
-                old += before.bytes.len();
-            }
-            Some(_) | None => delta.insert(entry.bytes),
-        }
-        new += entry.bytes.len();
-    }
-    Some(delta.finish())
-}
-
-struct Entry<'a> {
-    bytes: &'a [u8],
-    name: &'a [u8],
-}
-
-/// Returns the entry that starts there: a mode, a space, a name, a zero byte and an id.
-fn entry(tree: &[u8], start: usize, hash: usize) -> Option<Entry<'_>> {
-    let rest = tree.get(start..)?;
-    let end = rest.iter().position(|byte| *byte == 0)?;
-    let space = rest[..end].iter().position(|byte| *byte == b' ')?;
-    Some(Entry {
-        bytes: rest.get(..end + 1 + hash)?,
-        name: &rest[space + 1..end],
-    })
-}
-
-/// Instructions that make the new bytes out of the old ones.
+/// Instructions that make new bytes out of old ones, noted while the old ones are gone through from start to end.
 #[derive(Default)]
-struct Delta {
+pub(super) struct Delta {
     bytes: Vec<u8>,
+    /// How many of the old bytes were gone through, and how many new ones were made.
+    old: usize,
+    new: usize,
     /// What is to be copied and not yet written: from where, and how much.
     copy: (usize, usize),
     insert: Vec<u8>,
 }
 
 impl Delta {
-    fn length(&mut self, mut length: usize) {
-        while length > 0x7f {
-            self.bytes.push(low_byte(length) | 0x80);
-            length >>= 7;
-        }
-        self.bytes.push(low_byte(length));
-    }
-
-    fn copy(&mut self, from: usize, length: usize) {
-        if length == 0 {
-            return;
-        }
+    /// Notes that the next old bytes stay.
+    pub(super) fn keep(&mut self, length: usize) {
         self.write_insert();
-        let (start, so_far) = self.copy;
-        if start + so_far == from && so_far > 0 {
-            self.copy.1 += length;
-        } else {
-            self.write_copy();
-            self.copy = (from, length);
+        if self.copy.1 == 0 {
+            self.copy.0 = self.old;
         }
+        self.copy.1 += length;
+        self.old += length;
+        self.new += length;
     }
 
-    fn insert(&mut self, bytes: &[u8]) {
-        if bytes.is_empty() {
-            return;
-        }
+    /// Notes that the next old bytes go.
+    pub(super) fn skip(&mut self, length: usize) {
+        self.write_copy();
+        self.old += length;
+    }
+
+    /// Notes bytes that come.
+    pub(super) fn insert(&mut self, bytes: &[u8]) {
         self.write_copy();
         self.insert.extend_from_slice(bytes);
+        self.new += bytes.len();
+    }
+
+    /// Returns the instructions behind the two lengths.
+    pub(super) fn finish(mut self) -> Vec<u8> {
+        self.write_copy();
+        self.write_insert();
+        let mut lengths = Vec::new();
+        for mut length in [self.old, self.new] {
+            while length > 0x7f {
+                lengths.push(low_byte(length) | 0x80);
+                length >>= 7;
+            }
+            lengths.push(low_byte(length));
+        }
+        [lengths, self.bytes].concat()
     }
 
     fn write_copy(&mut self) {
@@ -137,12 +85,6 @@ impl Delta {
         }
         self.insert.clear();
     }
-
-    fn finish(mut self) -> Vec<u8> {
-        self.write_copy();
-        self.write_insert();
-        self.bytes
-    }
 }
 
 fn low_byte(number: usize) -> u8 {
@@ -150,20 +92,11 @@ fn low_byte(number: usize) -> u8 {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn tree(names: &[(&str, u8)]) -> Vec<u8> {
-        let entry = |(name, id): &(&str, u8)| {
-            let mut bytes = format!("100644 {name}\0").into_bytes();
-            bytes.extend([*id; 20]);
-            bytes
-        };
-        names.iter().flat_map(entry).collect()
-    }
-
     /// Follows the instructions as a server does.
-    fn apply(base: &[u8], delta: &[u8]) -> Vec<u8> {
+    pub(in crate::store) fn apply(base: &[u8], delta: &[u8]) -> Vec<u8> {
         let mut rest = delta.iter().copied();
         let mut length = || {
             let (mut length, mut shift) = (0, 0);
@@ -197,55 +130,15 @@ mod tests {
         made
     }
 
-    fn check(base: &[u8], new: &[u8]) -> usize {
-        let delta = between(base, new, 20).unwrap();
-        assert_eq!(apply(base, &delta), new);
-        delta.len()
-    }
-
     #[test]
-    fn a_change_in_a_large_tree_is_small() {
-        let names: Vec<String> = (0..10_000).map(|number| format!("n{number:05}")).collect();
-        let mut entries: Vec<_> = names.iter().map(|name| (name.as_str(), 1)).collect();
-        let base = tree(&entries);
-        entries[5_000].1 = 2;
-        entries[9_999].1 = 3;
-        let size = check(&base, &tree(&entries));
-        assert!(size < 200, "{size} bytes for two of 10,000 entries");
-    }
-
-    #[test]
-    fn ends_that_overlap_are_copied_once() {
-        let (one, three) = (tree(&[("a", 1)]), tree(&[("a", 1), ("a", 1), ("a", 1)]));
-        check(&one, &three);
-        check(&three, &one);
-        check(&[b'x'; 600], &[b'x'; 1_200]);
-    }
-
-    #[test]
-    fn entries_come_and_go_anywhere() {
-        let states = [
-            tree(&[]),
-            tree(&[("a", 1)]),
-            tree(&[("a", 1), ("b", 1), ("c", 1)]),
-            tree(&[("b", 2), ("c", 1), ("d", 1)]),
-            tree(&[("a", 1), ("c", 1)]),
-            // In the order of folders, which is not that of the bytes of their names.
-            tree(&[("a-b", 1), ("a", 2), ("c", 1)]),
-            tree(&[("a-b", 2), ("a", 2)]),
-        ];
-        for base in &states {
-            for new in &states {
-                check(base, new);
-            }
-        }
-    }
-
-    #[test]
-    fn what_is_no_tree_has_no_delta_unless_little_differs() {
-        let (long, other) = ([b'x'; 2 * SHORT], [b'y'; 2 * SHORT]);
-        assert_eq!(between(&long, &other, 20), None);
-        check(b"no tree", &tree(&[("a", 1)]));
-        check(&tree(&[("a", 1)]), b"no tree");
+    fn what_one_instruction_cannot_hold_takes_several() {
+        let base: Vec<u8> = (0..200_000).map(|at| low_byte(at % 251)).collect();
+        let mut delta = Delta::default();
+        delta.keep(70_000);
+        delta.skip(10);
+        delta.insert(&[7; 300]);
+        delta.keep(129_990);
+        let wanted = [&base[..70_000], &[7; 300], &base[70_010..]].concat();
+        assert_eq!(apply(&base, &delta.finish()), wanted);
     }
 }

@@ -1,16 +1,17 @@
 //! The local object store of one branch: a bare directory without a worktree, a cache and nothing more.
 //!
-//! `objects` reads and checks objects and holds those that are not on disk yet, `tree_edit` makes new
-//! trees, `commit` encodes commits, `pack` packs objects for sending, a large tree as its `delta`, `history` walks
+//! `objects` reads and checks objects and holds those that are not on disk yet, `tree` is one folder as Git
+//! encodes it, `tree_edit` makes new trees,
+//! `commit` encodes commits, `pack` packs objects for sending, a large tree as its `delta`, `history` walks
 //! commits, `wear` says when a store has grown so much that a new one is better. Nothing here keeps a secret or the
 //! address of a remote, and no configuration outside the directory is read.
 
 mod commit;
 mod delta;
-mod ends;
 mod history;
 mod objects;
 mod pack;
+mod tree;
 mod tree_edit;
 mod wear;
 
@@ -35,9 +36,9 @@ use crate::snapshot::{self, Snapshots, TreeSnapshot};
 use crate::text;
 
 pub use commit::CommitText;
-pub(crate) use ends::{common_end, common_start};
 pub use history::History;
-pub(crate) use objects::{Base, Objects, object_id};
+use objects::NewObject;
+pub(crate) use objects::{Derivation, Objects, object_id};
 pub use pack::Pack;
 pub(crate) use pack::Receiver;
 pub use tree_edit::TreeEdit;
@@ -47,11 +48,12 @@ use wear::Wear;
 const BASE_REF: &str = "refs/reverser/base";
 /// How many packs can be open at once. Each incremental fetch adds one.
 const PACK_SLOTS: u16 = 1024;
-/// How many bytes of accepted objects wait in memory. Written together they cost one pack with the changes of a
-/// large folder; written one by one they would cost the whole folder each time.
-const MOST_WAITING: u64 = 4 << 20;
-/// How many objects of the size of the largest one wait all the same.
-const LARGEST_WAITING: u64 = 8;
+/// How much memory accepted objects take before they are written. Each writing makes a pack, and many packs wear a
+/// store out.
+const MOST_WAITING: usize = 1 << 20;
+/// How large they may be in all. States of a large folder share their memory, but each is put together and hashed when
+/// they are written, and the last one is read through the deltas of all before it.
+const LARGEST_WAITING: usize = 32 << 20;
 /// The most memory that one object of a fetched pack may need, or the list of all of them.
 const LARGEST_ALLOCATION: usize = 64 << 20;
 /// What stands in the way when a pack needs more.
@@ -225,8 +227,9 @@ impl Store {
         self.objects.accept(objects);
         self.snapshots = snapshots;
         self.waiting = tip.or(self.waiting.take());
-        let (bytes, largest) = self.objects.accepted_bytes();
-        if bytes > MOST_WAITING.max(LARGEST_WAITING * largest) {
+        let sum =
+            |of: fn(&NewObject) -> usize| self.objects.accepted().values().map(of).sum::<usize>();
+        if sum(NewObject::memory) > MOST_WAITING || sum(NewObject::size) > LARGEST_WAITING {
             self.write_accepted()?;
         }
         Ok(())

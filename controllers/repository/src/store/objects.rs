@@ -1,33 +1,39 @@
 //! Objects on disk, and those that are in memory only: new ones, and ones that a remote has accepted and that
 //! wait to be written.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use gix::ObjectId;
-use gix::objs::tree::EntryRef;
-use gix::objs::{CommitRefIter, Find as _, FindHeader as _, Kind, TreeRef, TreeRefIter};
+use gix::objs::{CommitRefIter, Find as _, FindHeader as _, Kind};
+use gix::odb::store::RefreshMode;
 use model::CommitId;
 
+use super::tree::{EntryChange, Tree};
 use super::{damaged, parse_id};
 use crate::error::StoreError;
 use crate::text;
 
 /// An object that is in memory only.
 #[derive(Debug, Clone)]
-pub(crate) struct NewObject {
-    pub(super) kind: Kind,
-    pub(super) bytes: Arc<[u8]>,
-    /// The tree that this one was made from, where that is so.
-    pub(super) base: Option<Base>,
+pub(super) enum NewObject {
+    Commit(Arc<[u8]>),
+    Blob(Arc<[u8]>),
+    /// A tree, and how it follows from an earlier one unless it is the first of its folder.
+    Tree(Tree, Option<Arc<Derivation>>),
 }
 
-/// A tree with its name.
-#[derive(Debug, Clone)]
-pub(crate) struct Base {
-    pub(crate) id: ObjectId,
-    pub(crate) bytes: Arc<[u8]>,
+/// How a tree follows from the one that it was made from.
+#[derive(Debug)]
+pub(crate) struct Derivation {
+    pub(crate) base: ObjectId,
+    pub(crate) changes: Vec<EntryChange>,
+    /// The changes as Git sends them.
+    pub(super) delta: Vec<u8>,
+    /// The bytes of memory that the tree does not share with its base.
+    pub(super) unshared: usize,
 }
 
 /// Reads objects, those in memory first, and takes new ones into memory.
@@ -43,6 +49,43 @@ pub(crate) struct Objects {
 pub(crate) struct CommitLinks {
     pub(crate) tree: ObjectId,
     pub(crate) parents: Vec<ObjectId>,
+}
+
+impl NewObject {
+    pub(super) fn kind(&self) -> Kind {
+        match self {
+            Self::Commit(_) => Kind::Commit,
+            Self::Blob(_) => Kind::Blob,
+            Self::Tree(..) => Kind::Tree,
+        }
+    }
+
+    /// Returns the object as Git encodes it.
+    pub(super) fn bytes(&self) -> Cow<'_, [u8]> {
+        match self {
+            Self::Commit(bytes) | Self::Blob(bytes) => Cow::Borrowed(bytes),
+            Self::Tree(tree, _) => Cow::Owned(tree.to_vec()),
+        }
+    }
+
+    /// Returns how many bytes that is.
+    pub(super) fn size(&self) -> usize {
+        match self {
+            Self::Commit(bytes) | Self::Blob(bytes) => bytes.len(),
+            Self::Tree(tree, _) => tree.len(),
+        }
+    }
+
+    /// Returns about how many bytes of memory it takes beside the objects before it.
+    pub(super) fn memory(&self) -> usize {
+        let own = match self {
+            Self::Tree(_, Some(made)) => {
+                made.unshared + made.delta.len() + size_of_val(&*made.changes)
+            }
+            Self::Tree(_, None) | Self::Commit(_) | Self::Blob(_) => self.size(),
+        };
+        own + size_of::<(ObjectId, Self)>()
+    }
 }
 
 impl Objects {
@@ -130,7 +173,13 @@ impl Objects {
     /// Returns tree and parents of a commit, or `None` when it is not here.
     pub(crate) fn read_commit(&self, id: &ObjectId) -> Result<Option<CommitLinks>, StoreError> {
         let mut buffer = Vec::new();
-        let Some(data) = self.find(id, Kind::Commit, &mut buffer)? else {
+        let data = match self.in_memory(id) {
+            Some(NewObject::Commit(bytes)) => Some(&**bytes),
+            Some(NewObject::Blob(_) | NewObject::Tree(..)) | None => {
+                self.find(id, Kind::Commit, &mut buffer)?
+            }
+        };
+        let Some(data) = data else {
             return Ok(None);
         };
         let mut tokens = CommitRefIter::from_bytes(data, self.hash_kind());
@@ -143,66 +192,29 @@ impl Objects {
         Ok(Some(CommitLinks { tree, parents }))
     }
 
-    /// Reads a tree and hands it to `read`.
-    pub(crate) fn tree<T>(
-        &self,
-        id: &ObjectId,
-        read: impl FnOnce(&TreeRef<'_>) -> Result<T, StoreError>,
-    ) -> Result<T, StoreError> {
+    /// Reads a tree.
+    pub(crate) fn tree(&self, id: &ObjectId) -> Result<Tree, StoreError> {
+        if let Some(NewObject::Tree(tree, _)) = self.in_memory(id) {
+            return Ok(tree.clone());
+        }
         let mut buffer = Vec::new();
-        let data = self
-            .find(id, Kind::Tree, &mut buffer)?
-            .ok_or_else(|| self.missing(id))?;
-        read(&self.parse_tree(id, data)?)
+        let bytes = self.find(id, Kind::Tree, &mut buffer)?;
+        let bytes = bytes.ok_or_else(|| self.missing(id))?;
+        Tree::parse(bytes, self.hash_kind()).ok_or_else(|| self.unparsable(id))
     }
 
-    /// Returns a tree that is in memory, and the one that it was made from.
-    pub(crate) fn made_from(&self, id: &ObjectId) -> Option<(Base, &Base)> {
-        let object = self.in_memory(id)?;
-        let tree = Base {
-            id: *id,
-            bytes: Arc::clone(&object.bytes),
-        };
-        Some((tree, object.base.as_ref()?))
-    }
-
-    /// Returns a tree as it is encoded.
-    pub(super) fn encoded_tree(&self, id: &ObjectId) -> Result<Base, StoreError> {
-        let mut buffer = Vec::new();
-        let bytes = match self.in_memory(id) {
-            Some(object) => Arc::clone(&object.bytes),
-            None => self
-                .find(id, Kind::Tree, &mut buffer)?
-                .map(Arc::from)
-                .ok_or_else(|| self.missing(id))?,
-        };
-        Ok(Base { id: *id, bytes })
-    }
-
-    /// Reads the entries of a tree one by one, each with where it ends.
-    pub(crate) fn tree_entries<'a>(
-        &self,
-        tree: &'a Base,
-    ) -> impl Iterator<Item = Result<(EntryRef<'a>, usize), StoreError>> {
-        let mut entries = TreeRefIter::from_bytes(&tree.bytes, self.hash_kind());
-        std::iter::from_fn(move || match entries.next()? {
-            Ok(entry) => Some(Ok((entry, entries.offset_to_next_entry(&tree.bytes)))),
-            Err(_) => Some(Err(self.unparsable(&tree.id))),
-        })
-    }
-
-    pub(super) fn parse_tree<'a>(
-        &self,
-        id: &ObjectId,
-        bytes: &'a [u8],
-    ) -> Result<TreeRef<'a>, StoreError> {
-        TreeRef::from_bytes(bytes, self.hash_kind()).map_err(|_| self.unparsable(id))
+    /// Returns how a tree that is in memory was made from another.
+    pub(crate) fn derivation(&self, id: &ObjectId) -> Option<&Derivation> {
+        match self.in_memory(id)? {
+            NewObject::Tree(_, made) => made.as_deref(),
+            NewObject::Commit(_) | NewObject::Blob(_) => None,
+        }
     }
 
     /// Returns the size of a file without reading it.
     pub(crate) fn blob_size(&self, id: &ObjectId) -> Result<u64, StoreError> {
         if let Some(object) = self.in_memory(id) {
-            return Ok(u64::try_from(object.bytes.len()).unwrap_or(u64::MAX));
+            return Ok(object.size() as u64);
         }
         let header = self
             .disk
@@ -214,8 +226,8 @@ impl Objects {
 
     /// Returns the content of a file.
     pub(crate) fn blob(&self, id: &ObjectId) -> Result<Arc<[u8]>, StoreError> {
-        if let Some(object) = self.in_memory(id) {
-            return Ok(Arc::clone(&object.bytes));
+        if let Some(NewObject::Blob(bytes)) = self.in_memory(id) {
+            return Ok(Arc::clone(bytes));
         }
         let mut buffer = Vec::new();
         self.find(id, Kind::Blob, &mut buffer)?
@@ -229,11 +241,12 @@ impl Objects {
             if self.in_memory(&id).is_some() {
                 continue;
             }
-            let on_disk = self
-                .disk
-                .try_header(&id)
-                .map_err(|error| self.unreadable(&error))?;
-            if on_disk.is_none() {
+            // Nearly all are missing, and gix would list the packs again for each. Those that the base is in were
+            // opened when it was read; an object of a later pack is at worst sent although the remote has it.
+            let usual = std::mem::replace(&mut self.disk.refresh, RefreshMode::Never);
+            let on_disk = self.disk.try_header(&id);
+            self.disk.refresh = usual;
+            if on_disk.map_err(|error| self.unreadable(&error))?.is_none() {
                 self.new.insert(id, object);
             }
         }
@@ -247,22 +260,14 @@ impl Objects {
 
     /// Returns the bytes that the new objects take in memory.
     pub(crate) fn new_bytes(&self) -> u64 {
-        bytes_of(&self.new)
-    }
-
-    /// Returns the bytes that the accepted objects take in memory, and those of the largest one.
-    pub(super) fn accepted_bytes(&self) -> (u64, u64) {
-        let sizes = self.accepted.values().map(|object| object.bytes.len());
-        let largest = sizes.max().unwrap_or(0);
-        let largest = u64::try_from(largest).unwrap_or(u64::MAX);
-        (bytes_of(&self.accepted), largest)
+        self.new.values().map(NewObject::memory).sum::<usize>() as u64
     }
 
     pub(crate) fn damage(&self, what: impl Into<String>) -> StoreError {
         damaged(&self.dir, what)
     }
 
-    /// Finds an object and checks that its content has the hash it is named by: a damaged cache must not
+    /// Finds an object on disk and checks that its content has the hash it is named by: a damaged cache must not
     /// become a commit.
     fn find<'a>(
         &'a self,
@@ -270,9 +275,6 @@ impl Objects {
         kind: Kind,
         buffer: &'a mut Vec<u8>,
     ) -> Result<Option<&'a [u8]>, StoreError> {
-        if let Some(object) = self.in_memory(id) {
-            return Ok(Some(&object.bytes));
-        }
         let found = self
             .disk
             .try_find(id, buffer)
@@ -299,11 +301,6 @@ impl Objects {
     fn unreadable(&self, error: &gix::Error) -> StoreError {
         self.damage(text::shown(error.to_string().as_bytes()))
     }
-}
-
-fn bytes_of(objects: &BTreeMap<ObjectId, NewObject>) -> u64 {
-    let total: usize = objects.values().map(|object| object.bytes.len()).sum();
-    u64::try_from(total).unwrap_or(u64::MAX)
 }
 
 /// Parses an id of ours for gix.

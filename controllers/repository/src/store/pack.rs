@@ -1,5 +1,6 @@
 //! Packs the objects that a remote does not have.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -10,8 +11,7 @@ use gix::zlib::{Compression, Status};
 use gix_pack::data::Version;
 use gix_pack::data::output::{Entry, bytes::FromEntriesIter, entry};
 
-use super::delta;
-use super::objects::{Base, NewObject, Objects};
+use super::objects::{Derivation, NewObject, Objects};
 use crate::error::StoreError;
 
 /// A tree of this size is sent as what changed in it; a smaller one costs little anyway.
@@ -49,7 +49,7 @@ impl Pack {
     fn of(objects: &Objects, new: &BTreeMap<ObjectId, NewObject>) -> Result<Self, StoreError> {
         let count = u32::try_from(new.len())
             .map_err(|_| objects.damage("an attempt has more objects than a pack can hold"))?;
-        let of_kind = |kind| new.iter().filter(move |(_, object)| object.kind == kind);
+        let of_kind = |kind| new.iter().filter(move |(_, object)| object.kind() == kind);
         let mut in_order = Vec::with_capacity(new.len());
         for kind in [Kind::Commit, Kind::Tree, Kind::Blob] {
             in_order.extend(of_kind(kind).map(|(id, object)| (*id, object.clone())));
@@ -71,7 +71,7 @@ impl Pack {
     pub(crate) fn builds_on_bases(&self) -> bool {
         self.objects
             .iter()
-            .any(|(_, object)| large_base(object).is_some())
+            .any(|(_, object)| as_delta(object).is_some())
     }
 
     /// Returns the pack as it is sent.
@@ -105,10 +105,12 @@ impl Pack {
     }
 }
 
-/// Returns the tree that a large one was made from.
-fn large_base(object: &NewObject) -> Option<&Base> {
-    let base = object.base.as_ref();
-    base.filter(|_| object.bytes.len() >= LARGE_TREE)
+/// Returns how a large tree follows from the one that it was made from.
+fn as_delta(object: &NewObject) -> Option<&Derivation> {
+    match object {
+        NewObject::Tree(tree, made) => made.as_deref().filter(|_| tree.len() >= LARGE_TREE),
+        NewObject::Commit(_) | NewObject::Blob(_) => None,
+    }
 }
 
 /// Encodes an object: whole, or, where it is a large tree, as what changed in the tree that it was made from.
@@ -118,17 +120,14 @@ fn entry_of(
     compressor: &mut Compress,
     has_base: impl Fn(&ObjectId) -> bool,
 ) -> gix::Result<Entry> {
-    let base = large_base(object).filter(|base| has_base(&base.id));
-    let delta = base.and_then(|base| {
-        let hash = id.kind().len_in_bytes();
-        Some((base.id, delta::between(&base.bytes, &object.bytes, hash)?))
-    });
-    let data = delta.as_ref().map_or(&*object.bytes, |(_, delta)| delta);
-    let compressed_data = compressed(data, compressor)?;
-    let kind = match &delta {
-        Some((id, _)) => entry::Kind::DeltaOid { id: *id },
-        None => entry::Kind::Base(object.kind),
+    let (kind, data) = match as_delta(object).filter(|made| has_base(&made.base)) {
+        Some(made) => (
+            entry::Kind::DeltaOid { id: made.base },
+            Cow::from(&made.delta),
+        ),
+        None => (entry::Kind::Base(object.kind()), object.bytes()),
     };
+    let compressed_data = compressed(&data, compressor)?;
     Ok(Entry {
         id: *id,
         kind,

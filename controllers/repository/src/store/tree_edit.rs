@@ -4,16 +4,17 @@
 //! Each tree on the way is read once, whatever the number of edits below it, and nothing is added to the
 //! objects before the whole result is known.
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use gix::ObjectId;
-use gix::bstr::{BStr, BString};
+use gix::bstr::BString;
 use gix::objs::Kind;
-use gix::objs::tree::{EntryKind, EntryMode, name_order};
+use gix::objs::tree::EntryKind;
 use model::RepoPath;
 
-use super::objects::{Base, NewObject, Objects};
+use super::objects::{Derivation, NewObject, Objects};
+use super::tree::{Changed, EntryChange, Slot, Tree};
 use crate::error::{EditRefusal, StoreError};
 
 /// One file to write or remove.
@@ -58,11 +59,7 @@ pub(super) fn apply(
 /// Adds the tree without entries, which is what is left when the last file goes.
 pub(super) fn add_empty(objects: &mut Objects) -> Result<ObjectId, StoreError> {
     let id = ObjectId::empty_tree(objects.hash_kind());
-    let object = NewObject {
-        kind: Kind::Tree,
-        bytes: [].into(),
-        base: None,
-    };
+    let object = NewObject::Tree(Tree::empty(objects.hash_kind()), None);
     objects.add(BTreeMap::from([(id, object)]))?;
     Ok(id)
 }
@@ -80,16 +77,6 @@ struct Below<'a> {
     deeper: Vec<Step<'a>>,
 }
 
-/// One entry of a folder.
-struct Entry {
-    name: BString,
-    mode: EntryMode,
-    id: ObjectId,
-}
-
-/// What stands under names of a folder.
-type Named = BTreeMap<BString, (EntryMode, ObjectId)>;
-
 struct Rewrite<'a> {
     objects: &'a Objects,
     staged: BTreeMap<ObjectId, NewObject>,
@@ -102,39 +89,46 @@ impl Rewrite<'_> {
         tree: Option<ObjectId>,
         steps: Vec<Step<'_>>,
     ) -> Result<Option<ObjectId>, StoreError> {
-        let base = match tree {
-            Some(tree) => Some(self.objects.encoded_tree(&tree)?),
-            None => None,
+        let base = match &tree {
+            Some(id) => self.objects.tree(id)?,
+            None => Tree::empty(self.objects.hash_kind()),
         };
-        let names = by_name(steps);
-        let found = match &base {
-            Some(base) => self.named(base, &names)?,
-            None => Named::new(),
-        };
-        let mut changed = false;
-        let mut rewritten = Vec::new();
-        for (name, below) in names {
-            let before = found.get(&name).copied();
+        let mut changes = Vec::new();
+        for (name, below) in by_name(steps) {
+            let before = base.get(name.as_ref());
             let after = self.name(before, below)?;
-            changed |= before != after;
-            rewritten.extend(after.map(|(mode, id)| Entry { name, mode, id }));
+            if before != after {
+                changes.push(EntryChange {
+                    name,
+                    before,
+                    after,
+                });
+            }
         }
-        if !changed {
+        if changes.is_empty() {
             return Ok(tree);
         }
-        let bytes = self.splice(base.as_ref(), &found, rewritten)?;
-        if bytes.is_empty() {
+        changes.shrink_to_fit();
+        let Changed {
+            tree: new,
+            delta,
+            unshared,
+        } = base.changed(&changes);
+        if new.is_empty() {
             return Ok(None);
         }
-        self.stage(Kind::Tree, bytes, base).map(Some)
+        let made = tree.map(|base| Derivation {
+            base,
+            changes,
+            delta,
+            unshared,
+        });
+        self.stage(new.id(), NewObject::Tree(new, made.map(Arc::new)))
+            .map(Some)
     }
 
     /// Rewrites what one name of a folder stands for.
-    fn name(
-        &mut self,
-        before: Option<(EntryMode, ObjectId)>,
-        below: Below<'_>,
-    ) -> Result<Option<(EntryMode, ObjectId)>, StoreError> {
+    fn name(&mut self, before: Option<Slot>, below: Below<'_>) -> Result<Option<Slot>, StoreError> {
         let Below { here, deeper } = below;
         match here {
             None => self.deeper(before, deeper),
@@ -151,11 +145,7 @@ impl Rewrite<'_> {
     }
 
     /// Writes or removes a file.
-    fn file(
-        &mut self,
-        before: Option<(EntryMode, ObjectId)>,
-        edit: &TreeEdit,
-    ) -> Result<Option<(EntryMode, ObjectId)>, StoreError> {
+    fn file(&mut self, before: Option<Slot>, edit: &TreeEdit) -> Result<Option<Slot>, StoreError> {
         let path = || edit.path.clone();
         match before.map(|(mode, _)| mode.kind()) {
             Some(EntryKind::Tree) => return Err(EditRefusal::IsFolder { path: path() }.into()),
@@ -167,16 +157,17 @@ impl Rewrite<'_> {
             return Ok(None);
         };
         let mode = before.map_or_else(|| EntryKind::Blob.into(), |(mode, _)| mode);
-        let id = self.stage(Kind::Blob, content.clone(), None)?;
+        let id = gix::objs::compute_hash(self.objects.hash_kind(), Kind::Blob, content);
+        let id = self.stage(id, NewObject::Blob(content.as_slice().into()))?;
         Ok(Some((mode, id)))
     }
 
     /// Rewrites the folder that a name stands for.
     fn deeper(
         &mut self,
-        before: Option<(EntryMode, ObjectId)>,
+        before: Option<Slot>,
         steps: Vec<Step<'_>>,
-    ) -> Result<Option<(EntryMode, ObjectId)>, StoreError> {
+    ) -> Result<Option<Slot>, StoreError> {
         let Some(first) = steps.first() else {
             return Ok(before);
         };
@@ -200,83 +191,14 @@ impl Rewrite<'_> {
         Ok(after.map(|id| (EntryKind::Tree.into(), id)))
     }
 
-    /// Finds what stands under the names of the edits.
-    fn named(
-        &self,
-        base: &Base,
-        names: &BTreeMap<BString, Below<'_>>,
-    ) -> Result<Named, StoreError> {
-        let mut named = Named::new();
-        for entry in self.objects.tree_entries(base) {
-            let (entry, _) = entry?;
-            if names.contains_key(entry.filename) {
-                let here = (entry.mode, entry.oid.to_owned());
-                named.insert(entry.filename.to_owned(), here);
-                if named.len() == names.len() {
-                    break;
-                }
-            }
-        }
-        Ok(named)
-    }
-
-    /// Puts entries in the place of those that were found. The bytes between them are copied, because that is
-    /// cheaper than to encode ten thousand entries.
-    fn splice(
-        &self,
-        base: Option<&Base>,
-        found: &Named,
-        mut entries: Vec<Entry>,
-    ) -> Result<Vec<u8>, StoreError> {
-        entries.sort_by(|a, b| a.order(b.name.as_ref(), b.mode));
-        let bytes = base.map_or(&[][..], |base| &base.bytes);
-        let mut spliced = Vec::with_capacity(bytes.len() + 64 * entries.len());
-        let mut entries = entries.into_iter().peekable();
-        let mut left = found.len();
-        let (mut copied, mut at) = (0, 0);
-        for old in base
-            .into_iter()
-            .flat_map(|base| self.objects.tree_entries(base))
-        {
-            if left == 0 && entries.peek().is_none() {
-                break;
-            }
-            let (old, next) = old?;
-            while let Some(entry) =
-                entries.next_if(|entry| entry.order(old.filename, old.mode).is_lt())
-            {
-                spliced.extend_from_slice(&bytes[copied..at]);
-                copied = at;
-                entry.write(&mut spliced);
-            }
-            if found.contains_key(old.filename) {
-                spliced.extend_from_slice(&bytes[copied..at]);
-                copied = next;
-                left -= 1;
-            }
-            at = next;
-        }
-        spliced.extend_from_slice(&bytes[copied..]);
-        entries.for_each(|entry| entry.write(&mut spliced));
-        Ok(spliced)
-    }
-
     fn stage(
         &mut self,
-        kind: Kind,
-        bytes: Vec<u8>,
-        base: Option<Base>,
+        id: gix::Result<ObjectId>,
+        object: NewObject,
     ) -> Result<ObjectId, StoreError> {
-        let id =
-            gix::objs::compute_hash(self.objects.hash_kind(), kind, &bytes).map_err(|error| {
-                self.objects
-                    .damage(format!("an object cannot be named: {error}"))
-            })?;
-        self.staged.entry(id).or_insert_with(|| NewObject {
-            kind,
-            bytes: bytes.into(),
-            base,
-        });
+        let unnamed = |error| format!("an object cannot be named: {error}");
+        let id = id.map_err(|error| self.objects.damage(unnamed(error)))?;
+        self.staged.entry(id).or_insert(object);
         Ok(id)
     }
 }
@@ -294,19 +216,4 @@ fn by_name(steps: Vec<Step<'_>>) -> BTreeMap<BString, Below<'_>> {
         }
     }
     names
-}
-
-impl Entry {
-    /// Git sorts a folder as if its name ended with a slash.
-    fn order(&self, name: &BStr, mode: EntryMode) -> Ordering {
-        name_order(&self.name, self.mode.is_tree(), name, mode.is_tree())
-    }
-
-    fn write(&self, to: &mut Vec<u8>) {
-        to.extend_from_slice(self.mode.as_bytes(&mut Default::default()));
-        to.push(b' ');
-        to.extend_from_slice(&self.name);
-        to.push(0);
-        to.extend_from_slice(self.id.as_bytes());
-    }
 }

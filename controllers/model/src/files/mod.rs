@@ -3,16 +3,17 @@
 //! [`Files`] shares every folder that two commits have in common, so that taking the next commit costs what
 //! changed and not what there is. Content is not held: whoever needs the bytes of a file asks [`Contents`].
 
+mod nodes;
+
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::iter::Peekable;
-use std::slice;
 use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
 use crate::path::{FolderPath, RepoPath};
+pub use nodes::{Named, Nodes};
 
 /// The hash that a store knows an object by. Equal ids mean equal content.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,8 +43,8 @@ pub enum FileEntry {
 pub struct Directory {
     /// The hash that the store knows the folder by, where it does. Two folders with one id are equal.
     pub id: Option<ContentId>,
-    /// What it holds, sorted by name, each name once.
-    pub nodes: Vec<(Arc<str>, Node)>,
+    /// What it holds.
+    pub nodes: Nodes,
     /// How many entries in it and below have a name that no path of ours can hold, or are nested too deep.
     /// They are in the commit and stay there; nothing of ours reads them.
     pub left_out: usize,
@@ -183,7 +184,8 @@ impl Node {
         }
     }
 
-    fn folder(&self) -> Option<&Arc<Directory>> {
+    /// Returns the folder, where it is one.
+    pub fn folder(&self) -> Option<&Arc<Directory>> {
         match self {
             Self::Entry(_) => None,
             Self::Folder(folder) => Some(folder),
@@ -194,17 +196,12 @@ impl Node {
 impl Directory {
     /// Returns what has this name.
     pub fn get(&self, name: &str) -> Option<&Node> {
-        self.position(name).ok().map(|at| &self.nodes[at].1)
+        self.nodes.get(name).map(|(_, node)| node)
     }
 
     /// Says whether two folders are one, without looking into them.
     fn is(self: &Arc<Self>, other: &Arc<Self>) -> bool {
         Arc::ptr_eq(self, other) || (self.id.is_some() && self.id == other.id)
-    }
-
-    fn position(&self, name: &str) -> Result<usize, usize> {
-        self.nodes
-            .binary_search_by(|(other, _)| (**other).cmp(name))
     }
 
     /// Returns the entry or folder at a path below this folder.
@@ -223,7 +220,7 @@ impl Directory {
     }
 
     fn visit(&self, prefix: &str, visit: &mut impl FnMut(&RepoPath, &FileEntry)) {
-        for (name, node) in &self.nodes {
+        for (name, node) in self.nodes.iter() {
             let path = joined(prefix, name);
             match node {
                 Node::Entry(entry) => visit(&RepoPath::trusted(path), entry),
@@ -248,7 +245,7 @@ impl Files {
                 id: None,
                 left_out: root.left_out,
                 unusable: Vec::new(),
-                nodes: vec![(part.into(), Node::Folder(root))],
+                nodes: vec![(part.into(), Node::Folder(root))].into(),
             });
         }
         Self { root }
@@ -342,7 +339,10 @@ fn compare(
     {
         return;
     }
-    let (mut old, mut new) = (nodes(before), nodes(after));
+    let nothing = Nodes::default();
+    let [before, after] = [before, after].map(|one| one.map_or(&nothing, |one| &one.nodes));
+    let mut old = before.not_shared_with(after).peekable();
+    let mut new = after.not_shared_with(before).peekable();
     loop {
         let order = match (old.peek(), new.peek()) {
             (None, None) => return,
@@ -366,11 +366,6 @@ fn compare(
             compare_nodes(earlier, later, joined(prefix, name), changes);
         }
     }
-}
-
-fn nodes(folder: Option<&Arc<Directory>>) -> Peekable<slice::Iter<'_, (Arc<str>, Node)>> {
-    let nodes = folder.map_or(&[][..], |folder| &folder.nodes);
-    nodes.iter().peekable()
 }
 
 fn compare_nodes(
@@ -453,22 +448,16 @@ fn put(directory: &mut Arc<Directory>, parts: &[&str], entry: FileEntry) {
     let Some((name, rest)) = parts.split_first() else {
         return;
     };
-    let at = directory.position(name).unwrap_or_else(|at| {
-        let folder = Node::Folder(Arc::default());
-        directory.nodes.insert(at, ((*name).into(), folder));
-        at
-    });
-    let node = &mut directory.nodes[at].1;
     if rest.is_empty() {
-        *node = Node::Entry(entry);
-        return;
+        return directory.nodes.insert((*name).into(), Node::Entry(entry));
     }
-    if let Node::Entry(_) = node {
-        *node = Node::Folder(Arc::default());
-    }
-    if let Node::Folder(folder) = node {
-        put(folder, rest, entry);
-    }
+    // Taken out meanwhile, so that it is copied only where another state has it too.
+    let (name, mut folder) = match directory.nodes.remove(name) {
+        Some((name, Node::Folder(folder))) => (name, folder),
+        Some((_, Node::Entry(_))) | None => ((*name).into(), Arc::default()),
+    };
+    put(&mut folder, rest, entry);
+    directory.nodes.insert(name, Node::Folder(folder));
 }
 
 fn remove(directory: &mut Arc<Directory>, parts: &[&str]) {
@@ -477,18 +466,18 @@ fn remove(directory: &mut Arc<Directory>, parts: &[&str]) {
     let Some((name, rest)) = parts.split_first() else {
         return;
     };
-    let Ok(at) = directory.position(name) else {
+    let Some((name, mut node)) = directory.nodes.remove(name) else {
         return;
     };
-    let is_gone = match &mut directory.nodes[at].1 {
+    let is_gone = match &mut node {
         Node::Folder(folder) if !rest.is_empty() => {
             remove(folder, rest);
             folder.nodes.is_empty()
         }
         Node::Entry(_) | Node::Folder(_) => rest.is_empty(),
     };
-    if is_gone {
-        directory.nodes.remove(at);
+    if !is_gone {
+        directory.nodes.insert(name, node);
     }
 }
 
