@@ -5,6 +5,8 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use nix::time::ClockId;
+use nix::unistd::Pid;
 
 use crate::workbench::Process;
 
@@ -23,7 +25,7 @@ pub struct Usage {
     pub descriptors: u64,
     /// Its threads.
     pub threads: u64,
-    /// The processor time since it was started; of threads that ended it is known in steps of 10 ms only.
+    /// The processor time since it was started, also that of threads which have ended.
     pub processor: Duration,
 }
 
@@ -44,7 +46,7 @@ impl Process {
             peak: field(&status, "VmHWM")?,
             descriptors: descriptors as u64,
             threads: field(&status, "Threads")?,
-            processor: processor(&read("stat")?)?.max(of_threads(&folder)?),
+            processor: processor(self.id())?,
         })
     }
 }
@@ -59,10 +61,13 @@ fn field(status: &str, name: &str) -> Result<u64> {
         .with_context(|| format!("no number {name} in the status of a process"))
 }
 
-/// Adds the time in the program to the time in the kernel on its behalf.
-fn processor(stat: &str) -> Result<Duration> {
-    let [user, system, ..] = times(stat)?;
-    Ok(of_ticks(user + system))
+/// Reads the processor clock of a process. `/proc` counts in steps of 10 ms, which is more than an edit costs.
+fn processor(id: u32) -> Result<Duration> {
+    let clock = ClockId::pid_cpu_clock_id(Pid::from_raw(i32::try_from(id)?));
+    let time = clock.and_then(ClockId::now);
+    Ok(time
+        .context("cannot read the processor clock of a process")?
+        .into())
 }
 
 /// Returns the processor time of a process and of everything below it that has ended.
@@ -125,21 +130,6 @@ pub(crate) fn started_with(name: &str, value: &str) -> Together {
     found
 }
 
-/// Adds up the exact times of the threads that still run.
-fn of_threads(folder: &str) -> Result<Duration> {
-    let mut sum = Duration::ZERO;
-    let threads = fs::read_dir(format!("{folder}/task"))
-        .with_context(|| format!("cannot list the threads of {folder}"))?;
-    for thread in threads {
-        let path = thread?.path().join("schedstat");
-        // A thread that has ended meanwhile is one that does not run.
-        let text = fs::read_to_string(path).unwrap_or_default();
-        let nanoseconds = text.split(' ').next().and_then(|first| first.parse().ok());
-        sum += Duration::from_nanos(nanoseconds.unwrap_or(0));
-    }
-    Ok(sum)
-}
-
 impl fmt::Display for Usage {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
@@ -181,6 +171,7 @@ mod tests {
         let more = usage_after(&workbench, "more", "exec 7</dev/null 8</dev/null;");
         assert_eq!(more.descriptors, few.descriptors + 2);
         assert_eq!(more.threads, 1);
+        assert!(more.processor > Duration::ZERO, "{more}");
         assert!(more.resident > 0, "{more}");
         assert!(more.peak >= more.resident, "{more}");
     }
@@ -188,8 +179,8 @@ mod tests {
     #[test]
     fn processor_time_is_read_behind_a_name_with_blanks() {
         let stat = "7 (a) b (c) S 1 7 7 0 -1 4194304 98 0 0 0 12 30 0 0 20 0 1 0 5 6 7";
-        assert_eq!(processor(stat).unwrap(), Duration::from_millis(420));
-        assert!(processor("7 (a").is_err());
+        assert_eq!(times(stat).unwrap(), [12, 30, 0, 0]);
+        assert!(times("7 (a").is_err());
     }
 
     #[test]
