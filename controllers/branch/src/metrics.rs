@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use board::metrics::{Family, FamilySpec, RegisterError, Registrar};
-use board::{BranchView, DirectoryReader, IntakeState, JournalState, ProvedBy, Publication};
+use board::{BranchView, DirectoryReader, IntakeState, JournalState, Publication};
 use model::{GitBranchKey, GitProviderKey, Refusal, TargetKey, TypeId};
 use prometheus::{Histogram, IntCounter};
 
@@ -11,6 +11,14 @@ use crate::cycle::tally::placement_refusal;
 use crate::cycle::{CycleOutcome, DraftResult, Replay, Verdict};
 use crate::effect::DropReason;
 use crate::state::{Draft, PendingWrite, WriteSource};
+
+/// The labels that name a branch writer.
+const WRITER: [&str; 4] = [
+    "gitbranch_namespace",
+    "gitbranch_name",
+    "provider_namespace",
+    "provider_name",
+];
 
 const COMMITS: FamilySpec<6> = FamilySpec {
     name: "git_commits_total",
@@ -28,36 +36,19 @@ const COMMITS: FamilySpec<6> = FamilySpec {
 };
 const PUSHES: FamilySpec<5> = FamilySpec {
     name: "git_pushes_total",
-    labels: [
-        "gitbranch_namespace",
-        "gitbranch_name",
-        "provider_namespace",
-        "provider_name",
-        "outcome",
-    ],
-    meaning: "Cycles that reached the remote or failed to: pushed or failed.",
+    labels: with(WRITER, "outcome"),
+    meaning: "Cycles with writes to publish: pushed (also when a look found that an unanswered push had landed) or failed.",
     act: "Failures go on for minutes: read the Ready condition of the GitBranch.",
 };
 const PUSH_RETRIES: FamilySpec<5> = FamilySpec {
     name: "git_push_retries_total",
-    labels: [
-        "gitbranch_namespace",
-        "gitbranch_name",
-        "provider_namespace",
-        "provider_name",
-        "reason",
-    ],
+    labels: with(WRITER, "reason"),
     meaning: "Pushes that were made again because the branch had moved: remote_moved.",
     act: "Many an hour: two writers share the branch; give one of them a branch of its own.",
 };
 const CYCLE_SECONDS: FamilySpec<4> = FamilySpec {
     name: "git_push_duration_seconds",
-    labels: [
-        "gitbranch_namespace",
-        "gitbranch_name",
-        "provider_namespace",
-        "provider_name",
-    ],
+    labels: WRITER,
     meaning: "Seconds that a cycle took which was allowed to push: look, plan, commit and push together.",
     act: "The upper end grows: the Git server or the way to it is slow.",
 };
@@ -127,15 +118,9 @@ const RESYNC_FAILURES: FamilySpec<2> = FamilySpec {
 };
 const FETCHES: FamilySpec<5> = FamilySpec {
     name: "git_fetches_total",
-    labels: [
-        "gitbranch_namespace",
-        "gitbranch_name",
-        "provider_namespace",
-        "provider_name",
-        "reason",
-    ],
-    meaning: "Fetches by reason: initial, refresh (a look found new commits), moved (a push lost its race) or \
-              renewal (the local store had grown).",
+    labels: with(WRITER, "reason"),
+    meaning: "Fetches by reason: initial, refresh (a look found new commits), moved (a push lost its race), \
+              renewal (the local store had grown) or unanswered (a push was looked for in older history).",
     act: "initial grows without a restart: the local store is lost or damaged again and again; look at the disk.",
 };
 const ENCRYPTIONS: FamilySpec<3> = FamilySpec {
@@ -147,12 +132,7 @@ const ENCRYPTIONS: FamilySpec<3> = FamilySpec {
 };
 const ANNOUNCEMENTS_DROPPED: FamilySpec<4> = FamilySpec {
     name: "git_announcements_dropped_total",
-    labels: [
-        "gitbranch_namespace",
-        "gitbranch_name",
-        "provider_namespace",
-        "provider_name",
-    ],
+    labels: WRITER,
     meaning: "Events about commits and refusals that were dropped because too many waited.",
     act: "It grows: the API server takes Events too slowly; commits are not affected.",
 };
@@ -178,53 +158,55 @@ const WRITES_DROPPED: FamilySpec<3> = FamilySpec {
               up, with changes in its journal). A snapshot brings their state without their authors.",
     act: "The last three grow without a deletion or a change of folder: the log names the branch and how many.",
 };
-const JOURNAL_FAILING: FamilySpec<2> = FamilySpec {
+const JOURNAL_FAILING: FamilySpec<4> = FamilySpec {
     name: "journal_failing",
-    labels: ["gitbranch_namespace", "gitbranch_name"],
+    labels: WRITER,
     meaning: "1 while the journal of the branch cannot be written, else 0, read at the scrape.",
     act: "It is 1: free space under --data-dir or repair the disk; changes are mirrored meanwhile.",
 };
-const QUEUE_DEPTH: FamilySpec<2> = FamilySpec {
+const QUEUE_DEPTH: FamilySpec<4> = FamilySpec {
     name: "git_queue_depth",
-    labels: ["gitbranch_namespace", "gitbranch_name"],
+    labels: WRITER,
     meaning: "Objects whose window is closed and that wait to be decided, read at the scrape.",
     act: "It stays above 0 for minutes: the branch's Git job does not end; read the Ready condition of the GitBranch.",
 };
-const RETAINED_WRITES: FamilySpec<2> = FamilySpec {
+const RETAINED_WRITES: FamilySpec<4> = FamilySpec {
     name: "git_retained_writes",
-    labels: ["gitbranch_namespace", "gitbranch_name"],
+    labels: WRITER,
     meaning: "Writes that are decided or closed and not on the remote, read at the scrape.",
     act: "It grows for minutes: the branch cannot publish.",
 };
-const RETAINED_BYTES: FamilySpec<2> = FamilySpec {
+const RETAINED_BYTES: FamilySpec<4> = FamilySpec {
     name: "git_retained_bytes",
-    labels: ["gitbranch_namespace", "gitbranch_name"],
+    labels: WRITER,
     meaning: "Bytes that count against the branch buffer, read at the scrape.",
     act: "It nears --branch-buffer-max-size: intake is about to pause.",
 };
-const RETAINED_SINCE: FamilySpec<2> = FamilySpec {
+const RETAINED_SINCE: FamilySpec<4> = FamilySpec {
     name: "git_retained_oldest_timestamp_seconds",
-    labels: ["gitbranch_namespace", "gitbranch_name"],
+    labels: WRITER,
     meaning: "When the oldest unpublished write was closed; absent when there is none.",
     act: "time() minus it is more than a few minutes: the branch cannot publish.",
 };
-const INTAKE_PAUSED: FamilySpec<2> = FamilySpec {
+const INTAKE_PAUSED: FamilySpec<4> = FamilySpec {
     name: "git_intake_paused",
-    labels: ["gitbranch_namespace", "gitbranch_name"],
+    labels: WRITER,
     meaning: "1 while the branch takes nothing in because its buffer is full, else 0.",
     act: "It is 1: repair the way to the remote; watches wait and lose nothing.",
 };
-const NEXT_RETRY: FamilySpec<2> = FamilySpec {
+const NEXT_RETRY: FamilySpec<4> = FamilySpec {
     name: "git_next_retry_timestamp_seconds",
-    labels: ["gitbranch_namespace", "gitbranch_name"],
+    labels: WRITER,
     meaning: "When the next attempt is made after a failure; absent while publishing works.",
     act: "Never by itself; it says how long a repair takes to show.",
 };
-const TARGETS: FamilySpec<4> = FamilySpec {
+const TARGETS: FamilySpec<6> = FamilySpec {
     name: "git_branch_targets",
     labels: [
         "gitbranch_namespace",
         "gitbranch_name",
+        "provider_namespace",
+        "provider_name",
         "gittarget_namespace",
         "gittarget_name",
     ],
@@ -317,12 +299,12 @@ impl Metrics {
 }
 
 fn gauges(registrar: &mut Registrar, directory: &DirectoryReader) -> Result<(), RegisterError> {
-    let mut gauge = |spec: FamilySpec<2>, read: fn(&BranchView) -> Option<f64>| {
+    let mut gauge = |spec: FamilySpec<4>, read: fn(&BranchView) -> Option<f64>| {
         let directory = directory.clone();
         registrar.observe(spec, move |observations| {
             for (key, entry) in &directory.now().branches {
                 if let Some(value) = read(&entry.view.now()) {
-                    observations.add([key.namespace.as_str(), key.name.as_str()], value);
+                    observations.add(writer(key, &entry.provider), value);
                 }
             }
         })
@@ -359,6 +341,8 @@ fn gauges(registrar: &mut Registrar, directory: &DirectoryReader) -> Result<(), 
                 let labels = [
                     key.namespace.as_str(),
                     key.name.as_str(),
+                    entry.provider.namespace.as_str(),
+                    entry.provider.name.as_str(),
                     target.namespace.as_str(),
                     target.name.as_str(),
                 ];
@@ -366,6 +350,21 @@ fn gauges(registrar: &mut Registrar, directory: &DirectoryReader) -> Result<(), 
             }
         }
     })
+}
+
+/// Returns the values of the labels [`WRITER`].
+fn writer<'a>(branch: &'a GitBranchKey, provider: &'a GitProviderKey) -> [&'a str; 4] {
+    [
+        branch.namespace.as_str(),
+        branch.name.as_str(),
+        provider.namespace.as_str(),
+        provider.name.as_str(),
+    ]
+}
+
+/// Adds a label to those of a writer.
+const fn with<'a>(writer: [&'a str; 4], label: &'a str) -> [&'a str; 5] {
+    [writer[0], writer[1], writer[2], writer[3], label]
 }
 
 /// Converts a moment to the seconds that Prometheus counts in.
@@ -379,49 +378,26 @@ fn count(value: usize) -> f64 {
 }
 
 impl BranchMetrics {
-    /// Counts what one cycle came to.
+    /// Counts what one cycle came to; `may_push` says that it had writes and leave to publish them.
     pub fn note_cycle(&self, outcome: &CycleOutcome, may_push: bool, took: Duration) {
-        let [branch_namespace, branch, provider_namespace, provider] = self.worker();
+        let writer = self.worker();
         if may_push {
             let family = &self.families.cycle_seconds;
-            family
-                .with([branch_namespace, branch, provider_namespace, provider])
-                .observe(took.as_secs_f64());
+            family.with(writer).observe(took.as_secs_f64());
         }
         let result = match (&outcome.published, &outcome.fault) {
-            (Some(published), _) if published.by == ProvedBy::Push => Some("pushed"),
-            (_, Some(_)) => Some("failed"),
+            (Some(_), _) => Some("pushed"),
+            (None, Some(_)) if may_push => Some("failed"),
             _ => None,
         };
         if let Some(result) = result {
-            self.families
-                .pushes
-                .with([
-                    branch_namespace,
-                    branch,
-                    provider_namespace,
-                    provider,
-                    result,
-                ])
-                .inc();
+            self.families.pushes.with(with(writer, result)).inc();
         }
         for reason in &outcome.fetches {
-            let labels = [
-                branch_namespace,
-                branch,
-                provider_namespace,
-                provider,
-                reason.as_str(),
-            ];
+            let labels = with(writer, reason.as_str());
             self.families.fetches.with(labels).inc();
         }
-        let labels = [
-            branch_namespace,
-            branch,
-            provider_namespace,
-            provider,
-            "remote_moved",
-        ];
+        let labels = with(writer, "remote_moved");
         let retries = self.families.push_retries.with(labels);
         retries.inc_by(u64::from(outcome.lost_races));
     }
@@ -587,11 +563,6 @@ impl BranchMetrics {
     }
 
     fn worker(&self) -> [&str; 4] {
-        [
-            self.branch.namespace.as_str(),
-            self.branch.name.as_str(),
-            self.provider.namespace.as_str(),
-            self.provider.name.as_str(),
-        ]
+        writer(&self.branch, &self.provider)
     }
 }

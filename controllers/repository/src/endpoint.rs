@@ -71,6 +71,8 @@ pub struct Limits {
     pub idle_timeout: Duration,
     /// The most bytes of one fetch.
     pub max_fetch_bytes: u64,
+    /// The most bytes of history in one fetch; beyond them a commit is fetched without it.
+    pub max_history_bytes: u64,
     /// The most bytes of one advertisement.
     pub max_advertisement_bytes: u64,
     /// The most refs of one advertisement.
@@ -88,6 +90,7 @@ impl Limits {
         connect_timeout: Duration::from_secs(10),
         idle_timeout: Duration::from_secs(120),
         max_fetch_bytes: 2 << 30,
+        max_history_bytes: 16 << 20,
         max_advertisement_bytes: 256 << 20,
         max_advertised_refs: 1_000_000,
     };

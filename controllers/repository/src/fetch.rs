@@ -1,9 +1,11 @@
 //! Brings commits of a remote into a store.
 //!
 //! What is asked for is always one commit by its id, and at most one commit is offered as known. If the
-//! server knows it too, only what lies between is sent; if not, the commit comes without its history, for a
-//! whole new history would otherwise come.
+//! server knows it too, what lies between is sent. That can be a whole history: after a forced push, or after the merge
+//! of a branch that is older than our first fetch. So catching up has a bound, beyond which the commit comes without
+//! its history, as it does at first.
 
+use std::io::Read as _;
 use std::num::NonZeroU32;
 use std::sync::atomic::AtomicBool;
 
@@ -19,11 +21,23 @@ use crate::conversation::{Conversation, Protocol, Service, Transport};
 use crate::error::RemoteError;
 use crate::store::{Store, object_id};
 
-/// How a server answered the question whether it knows a commit.
+/// How much of the history of a commit is asked for.
+#[derive(Debug, Clone, Copy)]
+enum Extent {
+    /// None.
+    Alone,
+    /// All that came since a commit of the store.
+    Since(ObjectId),
+    /// So many generations, of which the store has the first.
+    Depth(NonZeroU32),
+}
+
+/// How a fetch ended in which nothing failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Common {
-    Yes,
-    No,
+enum Fetched {
+    All,
+    /// The server does not know what we build on, or the history is more than is taken.
+    Nothing,
 }
 
 /// Fetches `tip`, building on `known` when both sides have it.
@@ -42,12 +56,15 @@ pub(crate) fn fetch(
         Some(known) if store.has(&known)? => Some(known),
         Some(_) | None => None,
     };
-    let built_on = match &known {
-        Some(known) => receive(transport, store, tip, Some(known))?,
-        None => Common::No,
+    let caught_up = match known.filter(|_| !store.is_far_behind) {
+        Some(known) => receive(transport, store, tip, Extent::Since(object_id(&known)?)),
+        None => Ok(Fetched::Nothing),
     };
-    if built_on == Common::No {
-        receive(transport, store, tip, None)?;
+    // This call has had its time. The next one must not ask for the same again.
+    store.is_far_behind |= matches!(caught_up, Err(RemoteError::TimedOut { .. }));
+    if caught_up? == Fetched::Nothing {
+        receive(transport, store, tip, Extent::Alone)?;
+        store.is_far_behind = false;
     }
     if !store.has(tip)? {
         return Err(RemoteError::protocol(
@@ -58,36 +75,59 @@ pub(crate) fn fetch(
     Ok(())
 }
 
-/// Runs one fetch. `Common::No` means that the server did not know `known` and nothing was fetched.
+/// Fetches the history of a commit of the store to a depth, unless that is more than is taken.
+pub(crate) fn deepen(
+    transport: &mut impl Transport,
+    store: &mut Store,
+    tip: &CommitId,
+    depth: NonZeroU32,
+) -> Result<(), RemoteError> {
+    store.write_accepted()?;
+    receive(transport, store, tip, Extent::Depth(depth)).map(drop)
+}
+
+/// Runs one fetch.
 fn receive(
     transport: &mut impl Transport,
     store: &Store,
     tip: &CommitId,
-    known: Option<&CommitId>,
-) -> Result<Common, RemoteError> {
+    extent: Extent,
+) -> Result<Fetched, RemoteError> {
     let limits = transport.limits();
-    let timeout = match known {
-        Some(_) => limits.call_timeout,
-        None => limits.first_fetch_timeout,
+    let (timeout, mut room) = match extent {
+        Extent::Alone => (limits.first_fetch_timeout, u64::MAX),
+        Extent::Since(_) => (limits.call_timeout, limits.max_history_bytes),
+        Extent::Depth(_) => (limits.first_fetch_timeout, limits.max_history_bytes),
     };
     let conversation = transport.begin(Service::UploadPack, Protocol::Two, timeout)?;
     let failure = conversation.failure().clone();
     let mut wanted = Wanted {
         tip: object_id(tip)?,
-        known: known.map(object_id).transpose()?,
-        answer: Common::Yes,
+        extent,
+        is_unknown: false,
     };
-    match converse(conversation.into_gix()?, store, &mut wanted) {
-        Ok(()) => Ok(Common::Yes),
-        Err(_) if wanted.answer == Common::No => Ok(Common::No),
-        Err(error) => Err(failure.take().unwrap_or_else(|| store.explain(&error))),
+    let Err(error) = converse(conversation.into_gix()?, store, &mut wanted, &mut room) else {
+        return Ok(Fetched::All);
+    };
+    if wanted.is_unknown || room == 0 {
+        return Ok(Fetched::Nothing);
+    }
+    match (
+        failure.take().unwrap_or_else(|| store.explain(&error)),
+        extent,
+    ) {
+        // A file that is too large may be one that was removed long ago.
+        (RemoteError::TooLarge { .. }, Extent::Since(_) | Extent::Depth(_)) => Ok(Fetched::Nothing),
+        (error, _) => Err(error),
     }
 }
 
+/// Speaks the protocol. `room` is how many bytes of objects are taken, and then how many are left of that.
 fn converse(
     mut transport: Box<dyn GixTransport>,
     store: &Store,
     wanted: &mut Wanted,
+    room: &mut u64,
 ) -> gix::Result<()> {
     // Without an answer of ours gix would ask the credential programs of the machine.
     let no_credential = |_| Ok(None);
@@ -101,15 +141,18 @@ fn converse(
     if handshake.server_protocol_version != GixProtocol::V2 {
         handshake.capabilities = without_pitfalls(&handshake.capabilities)?;
     }
-    let shallow = match wanted.known {
-        Some(_) => Shallow::NoChange,
-        None => Shallow::DepthAtRemote(NonZeroU32::MIN),
+    let shallow = match wanted.extent {
+        Extent::Alone => Shallow::DepthAtRemote(NonZeroU32::MIN),
+        Extent::Since(_) => Shallow::NoChange,
+        Extent::Depth(depth) => Shallow::DepthAtRemote(depth),
     };
     gix::protocol::fetch(
         wanted,
         |pack, progress, interrupt| {
-            store.write_pack(pack, progress, interrupt)?;
-            Ok(true)
+            let mut pack = pack.take(*room);
+            let written = store.write_pack(&mut pack, progress, interrupt);
+            *room = pack.limit();
+            written.map(|()| true)
         },
         Discard,
         &AtomicBool::new(false),
@@ -156,8 +199,9 @@ fn without_pitfalls(offered: &Capabilities) -> gix::Result<Capabilities> {
 /// Asks for one commit and offers at most one.
 struct Wanted {
     tip: ObjectId,
-    known: Option<ObjectId>,
-    answer: Common,
+    extent: Extent,
+    /// Whether the server said that it does not know what was offered.
+    is_unknown: bool,
 }
 
 impl Negotiate for Wanted {
@@ -178,8 +222,13 @@ impl Negotiate for Wanted {
         arguments: &mut Arguments,
         previous: Option<&Response>,
     ) -> gix::Result<(Round, bool)> {
-        let Some(known) = self.known else {
-            return Ok((round(0), true));
+        let known = match self.extent {
+            Extent::Alone => return Ok((round(0), true)),
+            Extent::Since(known) => known,
+            Extent::Depth(_) => {
+                arguments.have(self.tip);
+                return Ok((round(1), true));
+            }
         };
         arguments.have(known);
         let Some(previous) = previous else {
@@ -195,7 +244,7 @@ impl Negotiate for Wanted {
         if acknowledged {
             return Ok((round(1), true));
         }
-        self.answer = Common::No;
+        self.is_unknown = true;
         Err(gix::Error::from_error(UnknownToServer))
     }
 }

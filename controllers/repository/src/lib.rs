@@ -47,7 +47,7 @@ pub use remote::{PushOutcome, PushRequest, Remote};
 pub use sign::{NewSigningKey, SigningFailed, SigningKey, SigningKeyError};
 pub use snapshot::TreeSnapshot;
 pub use ssh::SshRemote;
-pub use store::{History, Store};
+pub use store::{History, HistoryEnd, Store};
 
 #[cfg(test)]
 mod tests {

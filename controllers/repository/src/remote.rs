@@ -1,5 +1,6 @@
 //! What may be asked of a remote, and how a push can end.
 
+use std::num::NonZeroU32;
 use std::time::Instant;
 
 use model::{BranchName, CommitId};
@@ -28,7 +29,8 @@ pub trait Remote: Send {
     fn prove_push(&mut self) -> Result<Advertisement, RemoteError>;
 
     /// Brings `tip` into the store. `known` is a commit that the store already has and that the remote
-    /// probably has too: then only what lies between is fetched, and otherwise `tip` without its history.
+    /// probably has too: then only what lies between is fetched. Otherwise, and where that is more than
+    /// [`max_history_bytes`](crate::Limits::max_history_bytes), `tip` comes without its history.
     ///
     /// # Errors
     /// Fails when the commit cannot be fetched; the store is then as it was.
@@ -37,6 +39,18 @@ pub trait Remote: Send {
         store: &mut Store,
         tip: &CommitId,
         known: Option<&CommitId>,
+    ) -> Result<(), RemoteError>;
+
+    /// Brings the history of `tip`, which the store has, to `depth` generations. Brings nothing where that is more than
+    /// [`max_history_bytes`](crate::Limits::max_history_bytes).
+    ///
+    /// # Errors
+    /// Fails as [`fetch`](Self::fetch) does.
+    fn deepen(
+        &mut self,
+        store: &mut Store,
+        tip: &CommitId,
+        depth: NonZeroU32,
     ) -> Result<(), RemoteError>;
 
     /// Moves one branch to a new commit if it is where we believe it to be.
@@ -67,6 +81,15 @@ impl<T: Transport + Send> Remote for T {
     ) -> Result<(), RemoteError> {
         let fetched = fetch::fetch(self, store, tip, known);
         fetched.map_err(|error| self.veil().error(error))
+    }
+
+    fn deepen(
+        &mut self,
+        store: &mut Store,
+        tip: &CommitId,
+        depth: NonZeroU32,
+    ) -> Result<(), RemoteError> {
+        fetch::deepen(self, store, tip, depth).map_err(|error| self.veil().error(error))
     }
 
     fn push(&mut self, request: &PushRequest) -> PushOutcome {

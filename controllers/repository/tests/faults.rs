@@ -222,7 +222,7 @@ fn case_7_8_after_a_lost_answer_a_moved_branch_is_seen_with_our_commit_below_or_
             ..
         } = &mut change;
         remote.fetch(store, &tip, Some(on)).unwrap();
-        let history = store.history_between(&tip, on, 100).unwrap();
+        let history = store.history_between(&tip, Some(on), 100).unwrap();
         assert_eq!(history.contains(commit), landed);
     }
 }
@@ -556,4 +556,19 @@ fn case_35_a_push_that_is_called_off_sent_nothing_or_is_settled_by_looking() {
         "{outcome:?}"
     );
     assert_eq!(asked.load(Ordering::SeqCst), 1);
+}
+
+#[test]
+fn a_rejection_that_no_look_confirms_may_have_landed() {
+    let change = change();
+    change.hook("pre-receive", "exit 1\n");
+    let requests = AtomicUsize::new(0);
+    let relay = Relay::start(change.bench.server.address(), move |_| {
+        match requests.fetch_add(1, Ordering::SeqCst) {
+            0 | 1 => Fate::Pass,
+            _ => Fate::Answer(answer("503 Service Unavailable", &[], "")),
+        }
+    });
+    let mut remote = change.bench.remote_at(&endpoint(&relay.url("app.git")));
+    assert_ambiguous(&remote.push(&request(&change.attempt)), &change.commit);
 }

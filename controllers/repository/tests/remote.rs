@@ -10,8 +10,8 @@ mod support;
 use model::Secret;
 use repository::credential::SecretData;
 use repository::{
-    Credential, DefaultBranch, Endpoint, Head, Limits, ObjectFormat, Remote, RemoteError, Retry,
-    Store, TlsTrust,
+    Credential, DefaultBranch, Endpoint, Head, HistoryEnd, Limits, ObjectFormat, Remote,
+    RemoteError, Retry, Store, TlsTrust,
 };
 use support::{Bench, branch, commit_id, content, endpoint, folder, tip_of};
 use testkit::relay::{Fate, Relay, answer};
@@ -65,16 +65,15 @@ fn a_later_fetch_brings_what_lies_between() {
 
     let tip = tip_of(&remote.look().unwrap(), "main");
     remote.fetch(&mut store, &tip, Some(&first)).unwrap();
-    let history = store.history_between(&tip, &first, 10).unwrap();
-    assert!(history.complete);
+    let history = store.history_between(&tip, Some(&first), 10).unwrap();
+    assert_eq!(history.end, HistoryEnd::Complete);
     let expected: Vec<_> = bench.origin.commits("main").unwrap()[..3]
         .iter()
         .map(|id| commit_id(id))
         .collect();
     assert_eq!(history.commits, expected);
-    assert!(store.is_descendant(&tip, &first, 10).unwrap());
-    assert!(!store.is_descendant(&first, &tip, 10).unwrap());
-    assert!(!store.history_between(&tip, &first, 2).unwrap().complete);
+    let bounded = store.history_between(&tip, Some(&first), 2).unwrap();
+    assert_eq!(bounded.end, HistoryEnd::Limit);
     bench.check_objects();
 }
 
@@ -101,8 +100,119 @@ fn an_unrelated_history_comes_without_its_past() {
 
     let tip = tip_of(&remote.look().unwrap(), "main");
     remote.fetch(&mut store, &tip, Some(&first)).unwrap();
-    let history = store.history_between(&tip, &first, 100).unwrap();
-    assert_eq!((history.commits, history.complete), (vec![tip], true));
+    let history = store.history_between(&tip, Some(&first), 100).unwrap();
+    assert_eq!(
+        (history.commits, history.end),
+        (vec![tip], HistoryEnd::Shallow)
+    );
+    bench.check_objects();
+}
+
+/// Pushes so many commits, of which each changes one file.
+fn push_commits(clone: &testkit::GitClone, count: usize) {
+    for _ in 0..count {
+        clone.write("a.yaml", &clone.head().unwrap()).unwrap();
+        clone.commit("more").unwrap();
+    }
+    clone.push().unwrap();
+}
+
+#[test]
+fn case_32_b147_the_merge_of_a_branch_older_than_the_store_does_not_bring_the_whole_history() {
+    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
+    let clone = bench.server.clone("app").unwrap();
+    let oldest = commit_id(&clone.head().unwrap());
+    push_commits(&clone, 20);
+    let (_, mut store, known) = bench.fetched();
+    clone
+        .git(&["checkout", "--quiet", "-b", "topic", "HEAD~1"])
+        .unwrap();
+    clone.write("b.yaml", "b: 1\n").unwrap();
+    clone.commit("topic").unwrap();
+    clone.git(&["checkout", "--quiet", "main"]).unwrap();
+    clone
+        .git(&["merge", "--quiet", "--no-edit", "topic"])
+        .unwrap();
+    clone.push().unwrap();
+
+    let mut bounded = bench.endpoint();
+    bounded.limits.max_history_bytes = 2_000;
+    let tip = commit_id(&clone.head().unwrap());
+    bench
+        .remote_at(&bounded)
+        .fetch(&mut store, &tip, Some(&known))
+        .unwrap();
+    assert!(!store.has(&oldest).unwrap());
+    assert_eq!(store.snapshot(&tip, &folder(".")).unwrap().files.len(), 2);
+    bench.check_objects();
+}
+
+#[test]
+fn case_32_after_catching_up_took_too_long_the_commit_is_fetched_alone() {
+    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
+    let (_, mut store, known) = bench.fetched();
+    let clone = bench.server.clone("app").unwrap();
+    push_commits(&clone, 2);
+    let mut hasty = bench.endpoint();
+    hasty.limits.call_timeout = std::time::Duration::ZERO;
+    let (mut remote, tip) = (bench.remote_at(&hasty), commit_id(&clone.head().unwrap()));
+    let error = remote.fetch(&mut store, &tip, Some(&known)).unwrap_err();
+    assert!(matches!(error, RemoteError::TimedOut { .. }), "{error}");
+    remote.fetch(&mut store, &tip, Some(&known)).unwrap();
+    bench.check_objects();
+}
+
+#[test]
+fn case_7_history_that_was_left_out_is_fetched_to_a_depth_in_both_protocols() {
+    for dropped in ["nothing", "git-protocol"] {
+        let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
+        push_commits(&bench.server.clone("app").unwrap(), 5);
+        let (_, mut store, tip) = bench.fetched();
+        let relay = Relay::start(bench.server.address(), |_| Fate::Pass).without(dropped);
+        let mut remote = bench.remote_at(&endpoint(&relay.url("app.git")));
+        for (depth, wanted) in [
+            (3, (3, HistoryEnd::Shallow)),
+            (3, (3, HistoryEnd::Shallow)),
+            (100, (6, HistoryEnd::Complete)),
+        ] {
+            remote
+                .deepen(&mut store, &tip, depth.try_into().unwrap())
+                .unwrap();
+            let history = store.history_between(&tip, None, 100).unwrap();
+            assert_eq!(
+                (history.commits.len(), history.end),
+                wanted,
+                "without {dropped}"
+            );
+            bench.check_objects();
+        }
+    }
+}
+
+#[test]
+fn case_21_a_server_that_is_shallow_itself_is_read_and_written() {
+    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
+    let clone = bench.server.clone("app").unwrap();
+    let oldest = clone.head().unwrap();
+    push_commits(&clone, 2);
+    std::fs::write(
+        bench.origin.path().join("shallow"),
+        clone.head().unwrap() + "\n",
+    )
+    .unwrap();
+    bench
+        .origin
+        .git(&["reflog", "expire", "--expire=now", "--all"])
+        .unwrap();
+    bench.origin.git(&["gc", "--quiet", "--prune=now"]).unwrap();
+    assert!(bench.origin.git(&["cat-file", "-e", &oldest]).is_err());
+
+    let (mut remote, mut store, first) = bench.fetched();
+    push_commits(&clone, 1);
+    let tip = tip_of(&remote.look().unwrap(), "main");
+    remote.fetch(&mut store, &tip, Some(&first)).unwrap();
+    let (ours, commit) = support::attempt(&store, Some(&tip), &[support::write("b.yaml", "b\n")]);
+    support::assert_landed(&remote.push(&support::request(&ours)), &commit);
     bench.check_objects();
 }
 
@@ -151,7 +261,7 @@ fn an_old_protocol_server_sends_one_commit_too() {
     clone.push().unwrap();
     remote.fetch(&mut store, &last, Some(&tip)).unwrap();
     assert_eq!(
-        store.history_between(&last, &tip, 9).unwrap().commits,
+        store.history_between(&last, Some(&tip), 9).unwrap().commits,
         [last]
     );
     bench.check_objects();

@@ -55,8 +55,11 @@ fn what_others_pushed_is_fetched_and_builds_on_what_is_here() {
     };
     let tip = now.unwrap();
     remote.fetch(&mut store, &tip, Some(&first)).unwrap();
-    let history = store.history_between(&tip, &first, 10).unwrap();
-    assert_eq!((history.commits.len(), history.complete), (3, true));
+    let history = store.history_between(&tip, Some(&first), 10).unwrap();
+    assert_eq!(
+        (history.commits.len(), history.end),
+        (3, repository::HistoryEnd::Complete)
+    );
     let (again, commit) = attempt(&store, Some(&tip), &[write("b.yaml", "b\n")]);
     assert_landed(&remote.push(&request(&again)), &commit);
     ssh.bench.check_objects();
@@ -87,7 +90,7 @@ fn an_old_protocol_host_sends_one_commit_too() {
     let last = commit_id(&clone.commit("last").unwrap());
     clone.push().unwrap();
     remote.fetch(&mut store, &last, Some(&tip)).unwrap();
-    let history = store.history_between(&last, &tip, 9).unwrap();
+    let history = store.history_between(&last, Some(&tip), 9).unwrap();
     assert_eq!(history.commits, [last]);
     ssh.bench.check_objects();
 }

@@ -500,7 +500,9 @@ fn what_a_killed_process_did_not_write_is_fetched_and_no_more() {
     let mut store = Store::open(&bench.store_dir()).unwrap();
     assert!(!store.has(&tip).unwrap());
     bench.remote().fetch(&mut store, &tip, None).unwrap();
-    let history = store.history_between(&tip, &first(&bench), 10).unwrap();
+    let history = store
+        .history_between(&tip, Some(&first(&bench)), 10)
+        .unwrap();
     assert_eq!(
         history.commits.len(),
         3,

@@ -91,6 +91,8 @@ pub enum FetchReason {
     Moved,
     /// The local store had grown and was begun anew.
     Renewal,
+    /// A push that was never answered was looked for in history that the store lacked.
+    Unanswered,
 }
 
 impl FetchReason {
@@ -101,6 +103,7 @@ impl FetchReason {
             Self::Refresh => "refresh",
             Self::Moved => "moved",
             Self::Renewal => "renewal",
+            Self::Unanswered => "unanswered",
         }
     }
 }

@@ -1,11 +1,12 @@
 //! The order in which one run of the Git job works.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use board::{ProvedBy, PublicationFault};
 use model::CommitId;
-use repository::{Advertisement, SigningKey};
+use repository::{Advertisement, HistoryEnd, SigningKey};
 
 use super::fault::{from_remote, from_store, store_is_closed};
 use super::workshop::{Ground, Workshop};
@@ -14,6 +15,10 @@ use crate::state::PendingWrite;
 
 /// How often one cycle plans again because the branch moved before its push arrived.
 const ATTEMPTS: u32 = 5;
+/// How many commits of others are gone through to find one of ours below them.
+const SEARCHED: u32 = 1000;
+/// How many times deeper each fetch for that goes than the one before.
+const DEEPER: NonZeroU32 = NonZeroU32::new(10).expect("because ten is not zero");
 
 /// One run of the job.
 pub(super) struct Cycle<'a> {
@@ -24,6 +29,8 @@ pub(super) struct Cycle<'a> {
     pub pending: Vec<Arc<PendingWrite>>,
     /// Whether the remote was asked in this cycle.
     pub looked: bool,
+    /// To which depth the history of the tip was asked for.
+    depth: NonZeroU32,
     /// What its commits are signed with, once the first one asked.
     pub signing: Option<Option<Arc<SigningKey>>>,
 }
@@ -46,6 +53,7 @@ impl Workshop {
             outcome: CycleOutcome::default(),
             pending,
             looked: false,
+            depth: NonZeroU32::MIN,
             signing: None,
         };
         let result = cycle.work();
@@ -175,24 +183,28 @@ impl Cycle<'_> {
         Ok(!self.outcome.landed.is_empty())
     }
 
+    /// Says whether a commit that was sent is below the tip. History that the store lacks for the answer is fetched.
     fn history_holds(&mut self, tip: &CommitId, sent: &Unanswered) -> Result<bool, Fault> {
-        /// How far back somebody else's pushes are followed to find our commit below them.
-        const LIMIT: usize = 1000;
-        let store = self.shop.opened_store()?;
-        let Some(on) = &sent.on else {
-            return Ok(store
-                .is_descendant(tip, &sent.commit, LIMIT)
-                .unwrap_or(false));
-        };
-        match store.history_between(tip, on, LIMIT) {
-            Ok(history) if history.complete || history.contains(&sent.commit) => {
-                Ok(history.contains(&sent.commit))
+        let Workshop { remote, store, .. } = &mut *self.shop;
+        let store = store.as_mut().ok_or_else(store_is_closed)?;
+        loop {
+            let history = store.history_between(tip, sent.on.as_ref(), SEARCHED as usize);
+            let history = history.map_err(|error| from_store(&error))?;
+            match history.end {
+                _ if history.contains(&sent.commit) => return Ok(true),
+                HistoryEnd::Shallow if self.depth.get() < SEARCHED => {
+                    self.depth = self.depth.saturating_mul(DEEPER);
+                    let deepened = remote.deepen(store, tip, self.depth);
+                    deepened.map_err(|error| from_remote(&error))?;
+                    self.outcome.fetches.push(FetchReason::Unanswered);
+                }
+                // Where nothing tells, a write is rather made twice than never.
+                HistoryEnd::Complete | HistoryEnd::Shallow => return Ok(false),
+                // Only what was fetched or accepted is in a store, so ours is in it if it landed further down.
+                HistoryEnd::Limit => {
+                    return store.has(&sent.commit).map_err(|error| from_store(&error));
+                }
             }
-            // Only what was fetched or accepted is in a store, so ours is in it if it landed further down.
-            Ok(_) => store.has(&sent.commit).map_err(|error| from_store(&error)),
-            Err(error) if error.is_damage() => Err(from_store(&error)),
-            // What it was sent on is not below the new tip: the branch was rewritten, and our commit with it.
-            Err(_) => Ok(false),
         }
     }
 
@@ -235,6 +247,7 @@ impl Cycle<'_> {
         }
         let moved = self.shop.ground.as_ref() != Some(&ground);
         self.looked = true;
+        self.depth = NonZeroU32::MIN;
         self.outcome.base = Some(super::ProvedBase {
             commit: ground.tip.clone(),
             by: ProvedBy::Fetch,

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use model::{Change, Delivery, FolderPath};
+use model::{Change, Delivery, FolderPath, Millis};
 use rand::Rng as _;
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +46,7 @@ pub(super) enum Record {
 struct AcceptedAsWritten<'a> {
     number: DeliveryNumber,
     folder: Option<&'a FolderPath>,
+    arrived: Millis,
     delivery: &'a Delivery,
 }
 
@@ -62,11 +63,13 @@ pub(super) fn encode(entry: &Entry<'_>, key: Option<&JournalKey>) -> Option<(u8,
         Entry::Accepted {
             number,
             folder,
+            arrived,
             delivery,
         } => {
             let written = AcceptedAsWritten {
                 number: *number,
                 folder: folder.as_ref(),
+                arrived: *arrived,
                 delivery,
             };
             if !holds_secrets(delivery) {

@@ -234,7 +234,10 @@ impl FileJournal {
         recovered.deliveries.sort_by_key(|one| one.number);
         self.forget_sent();
         recovered.sent.clone_from(&self.sent);
-        self.file = Some(File::open(&self.path).map_err(self.failed("opening"))?);
+        // So that it can be cut on a disk that has no room for its successor.
+        let writable = OpenOptions::new().read(true).write(true).open(&self.path);
+        let file = writable.or_else(|_| File::open(&self.path));
+        self.file = Some(file.map_err(self.failed("opening"))?);
         Ok(())
     }
 
@@ -317,6 +320,18 @@ impl FileJournal {
                 self.alive -= span.end - span.start;
             }
         }
+    }
+
+    /// Takes in what entries say of pushes and settlements.
+    fn follow(&mut self, entries: &[Entry<'_>]) {
+        for entry in entries {
+            match entry {
+                Entry::Accepted { .. } => {}
+                Entry::Sent(sent) => self.sent.push(Sent::clone(sent)),
+                Entry::Settled(settled) => self.settle(&settled.numbers),
+            }
+        }
+        self.forget_sent();
     }
 
     /// Forgets the commits whose writes are all settled.
@@ -491,20 +506,27 @@ impl Journal for FileJournal {
         for (number, span) in written {
             self.keep(number, span);
         }
-        for entry in entries {
-            match entry {
-                Entry::Accepted { .. } => {}
-                Entry::Sent(sent) => self.sent.push(Sent::clone(sent)),
-                Entry::Settled(settled) => self.settle(&settled.numbers),
-            }
-        }
-        self.forget_sent();
+        self.follow(entries);
         Ok(appended)
     }
 
+    fn note_unwritten(&mut self, entries: &[Entry<'_>]) {
+        self.follow(entries);
+        self.broken = true;
+        if let Some(file) = self.file.as_ref().filter(|_| self.live.is_empty())
+            && let Err(error) = file.set_len(self.begin)
+        {
+            tracing::warn!(journal = %self.path.display(), %error, "settled writes stay in the journal");
+        }
+    }
+
     fn mend(&mut self) -> Result<(), JournalError> {
-        if !self.broken && self.usable().is_ok() {
-            return Ok(());
+        match self.usable() {
+            Ok(_) => return Ok(()),
+            Err(error @ JournalError::Vanished { .. }) => {
+                tracing::warn!("{error}; it is written anew")
+            }
+            Err(_) => {}
         }
         self.lock_again()?;
         if self.unread {

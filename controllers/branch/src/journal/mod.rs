@@ -20,7 +20,7 @@ mod tests;
 use std::io;
 use std::path::PathBuf;
 
-use model::{CommitId, Delivery, FolderPath};
+use model::{CommitId, Delivery, FolderPath, Millis};
 use serde::{Deserialize, Serialize};
 
 pub use file::{FileJournal, Left, Owner};
@@ -42,7 +42,12 @@ pub trait Journal: Send + 'static {
         durability: Durability,
     ) -> Result<Appended, JournalError>;
 
-    /// Makes the journal usable after a failure. What can still be read of the unsettled writes is kept.
+    /// Keeps in mind the pushes and settlements among entries that could not be appended, until
+    /// [`mend`](Self::mend) works. What is settled goes at once where that takes no room: a later writer must not
+    /// publish it again, over newer changes that were never written down.
+    fn note_unwritten(&mut self, entries: &[Entry<'_>]);
+
+    /// Makes the journal usable where it failed or was removed. What can still be read of the unsettled writes is kept.
     ///
     /// # Errors
     /// Fails while what caused the failure lasts.
@@ -64,6 +69,8 @@ pub enum Entry<'a> {
         number: DeliveryNumber,
         /// The folder that its target had at that moment, if it was known.
         folder: Option<FolderPath>,
+        /// When it arrived, in wall time.
+        arrived: Millis,
         /// The write.
         delivery: &'a Delivery,
     },
@@ -146,6 +153,9 @@ pub struct RecoveredDelivery {
     pub number: DeliveryNumber,
     /// The folder that it was meant for, if it was known.
     pub folder: Option<FolderPath>,
+    /// When it arrived, in wall time, which says what shared a commit window with it.
+    #[serde(default)]
+    pub arrived: Millis,
     /// The write.
     pub delivery: Delivery,
 }

@@ -82,6 +82,7 @@ fn accept(
     let entry = Entry::Accepted {
         number: DeliveryNumber(number),
         folder: FolderPath::new("apps").ok(),
+        arrived: 0,
         delivery,
     };
     journal.append(&[entry], Durability::Synced)

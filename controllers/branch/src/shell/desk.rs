@@ -15,7 +15,7 @@ use crate::journal::{
 use crate::message::{BranchMessage, Event};
 use crate::metrics::BranchMetrics;
 
-/// How long a journal that failed is left alone, in milliseconds.
+/// How long a journal is left alone that failed, or that holds writes which cannot be published, in milliseconds.
 const MEND_AFTER: Millis = 10_000;
 /// How many notes may wait. There is one Git job, and it waits for each.
 const NOTES: usize = 4;
@@ -70,8 +70,8 @@ pub(super) struct Desk {
     note_sender: mpsc::Sender<Note>,
     settled: Vec<Settled>,
     state: JournalState,
-    /// The monotonic moment at which a journal that failed is mended.
-    mend_at: Option<Millis>,
+    /// The monotonic moment from which the journal is worth another look.
+    mend_at: Millis,
     sensitivity: Sensitivity,
     /// How long one job may take before nobody waits for it, in milliseconds.
     patience: Millis,
@@ -97,14 +97,11 @@ struct Work {
     folders: Vec<Option<FolderPath>>,
     sent: Vec<Sent>,
     settled: Vec<Settled>,
-    must_mend: bool,
 }
 
 /// What came of it.
 struct Done {
     journal: Box<dyn Journal>,
-    /// Whether all of it is written down, whatever became of the journal afterwards.
-    is_written: bool,
     result: Result<Appended, JournalError>,
 }
 
@@ -132,7 +129,7 @@ impl Desk {
             note_sender,
             settled: Vec::new(),
             state,
-            mend_at: None,
+            mend_at: 0,
             sensitivity,
             patience,
             branch,
@@ -169,7 +166,6 @@ impl Desk {
     ) -> Option<Event> {
         let (journal, mut recovered) = joined(read).await;
         self.state = JournalState::Healthy;
-        self.mend_at = None;
         for recovered in &mut recovered.deliveries {
             recovered.delivery.change.judge(&self.sensitivity);
         }
@@ -222,18 +218,20 @@ impl Desk {
     }
 
     /// Waits for the next thing that is the desk's own to do, and does it: a job that ends, a push to note, the time to
-    /// mend, or writes that are settled. Returns the batch that is written, if that was it.
-    pub(super) async fn next(&mut self, clock: &dyn Clock) -> Batch {
+    /// mend, or writes that are settled. Returns the batch that is written, if that was it. While the branch
+    /// `cannot_publish`, nothing else may come along to notice that somebody removed the file.
+    pub(super) async fn next(&mut self, clock: &dyn Clock, cannot_publish: bool) -> Batch {
         if self.is_busy() {
             return self.written(clock).await;
         }
         let has_settled = self.has_settled();
-        let mend_at = self.mend_at.filter(|_| self.lost.is_none());
+        let is_watched = self.journal.is_some() && (cannot_publish || self.is_failing());
+        let mend_at = is_watched.then_some(self.mend_at);
         tokio::select! { biased;
             journal = found(&mut self.lost) => {
                 self.lost = None;
                 self.journal = Some(journal);
-                self.mend_at = Some(clock.now().monotonic);
+                self.mend_at = clock.now().monotonic;
             }
             Some(note) = self.notes.recv() => self.taken_notes.push(note),
             () = std::future::ready(()), if has_settled => {}
@@ -244,7 +242,11 @@ impl Desk {
 
     /// Says whether something waits to be written that nobody waits for.
     fn has_settled(&self) -> bool {
-        !self.settled.is_empty() && self.mend_at.is_none()
+        !self.settled.is_empty() && self.journal.is_some()
+    }
+
+    fn is_failing(&self) -> bool {
+        matches!(self.state, JournalState::Failing { .. })
     }
 
     /// Starts to write whatever waits, and the batch. Returns the batch when there is nothing to wait for: no journal
@@ -255,7 +257,9 @@ impl Desk {
         }
         let notes = std::mem::take(&mut self.taken_notes);
         let now = self.clock.now().monotonic;
-        let waits = self.mend_at.is_some_and(|at| now < at);
+        // A journal that fails still has to learn what becomes of the writes in it.
+        let has_news = !notes.is_empty() || !self.settled.is_empty();
+        let waits = self.is_failing() && now < self.mend_at && !has_news;
         let journal = self.journal.take_if(|_| !waits);
         let Some(journal) = journal else {
             let unprotected = u64::try_from(batch.folders.len()).unwrap_or(u64::MAX);
@@ -269,7 +273,6 @@ impl Desk {
             folders: batch.folders.clone(),
             sent: notes.iter().map(|note| note.sent.clone()).collect(),
             settled: std::mem::take(&mut self.settled),
-            must_mend: self.mend_at.is_some(),
         });
         let shared = Arc::clone(&work);
         self.job = Some(Job {
@@ -299,27 +302,28 @@ impl Desk {
         job.notes.into_iter().for_each(Note::answer);
         let mut batch = job.batch;
         let deliveries = u64::try_from(batch.folders.len()).unwrap_or(u64::MAX);
-        let (is_written, result) = match done {
+        let result = match done {
             Some(done) => {
                 self.journal = Some(done.journal);
-                (done.is_written, done.result)
+                done.result
             }
             None => {
                 self.lost = Some(job.handle);
                 let seconds = self.patience / 1000;
-                (false, Err(JournalError::Silent { seconds }))
+                Err(JournalError::Silent { seconds })
             }
         };
         let work = Arc::try_unwrap(job.work).unwrap_or_else(|shared| shared.again());
         batch.events = work.events;
-        if !is_written {
+        if self.lost.is_some() {
             self.settled.splice(0..0, work.settled);
         }
         match result {
             Ok(appended) => {
                 self.metrics
                     .note_journalled(appended.kept, appended.unkeyed);
-                if self.mend_at.take().is_some() {
+                self.mend_at = clock.now().monotonic.saturating_add(MEND_AFTER);
+                if self.is_failing() {
                     tracing::info!(branch = %self.branch, "the journal works again");
                 }
                 self.state = JournalState::Healthy;
@@ -355,30 +359,30 @@ impl Desk {
             since,
             message: error.to_string(),
         };
-        self.mend_at = Some(now.monotonic.saturating_add(MEND_AFTER));
+        self.mend_at = now.monotonic.saturating_add(MEND_AFTER);
     }
 }
 
 impl Work {
     fn carry_out(&self, mut journal: Box<dyn Journal>) -> Done {
-        let result = self.append(journal.as_mut());
-        let is_written = result.is_ok();
-        let result = result.and_then(|appended| journal.tidy().map(|()| appended));
-        Done {
-            journal,
-            is_written,
-            result,
-        }
-    }
-
-    fn append(&self, journal: &mut dyn Journal) -> Result<Appended, JournalError> {
-        if self.must_mend {
-            journal.mend()?;
-        }
         // What is settled first, so that a record of a push never stands before the end of the one before it.
         let mut entries: Vec<_> = self.settled.iter().map(Entry::Settled).collect();
         entries.extend(self.accepted());
         entries.extend(self.sent.iter().map(Entry::Sent));
+        let result = self.append(journal.as_mut(), &entries);
+        if result.is_err() {
+            journal.note_unwritten(&entries);
+        }
+        let result = result.and_then(|appended| journal.tidy().map(|()| appended));
+        Done { journal, result }
+    }
+
+    fn append(
+        &self,
+        journal: &mut dyn Journal,
+        entries: &[Entry<'_>],
+    ) -> Result<Appended, JournalError> {
+        journal.mend()?;
         if entries.is_empty() {
             return Ok(Appended::default());
         }
@@ -388,22 +392,23 @@ impl Work {
         } else {
             Durability::Written
         };
-        journal.append(&entries, durability)
+        journal.append(entries, durability)
     }
 
     fn accepted(&self) -> impl Iterator<Item = Entry<'_>> {
         let deliveries = self.events.iter().filter_map(|event| match event {
             Event::Received {
                 message: BranchMessage::Deliver(accepted),
-                ..
-            } => Some(accepted),
+                arrived,
+            } => Some((accepted, arrived)),
             _ => None,
         });
         deliveries
             .zip(&self.folders)
-            .map(|(accepted, folder)| Entry::Accepted {
+            .map(|((accepted, arrived), folder)| Entry::Accepted {
                 number: accepted.number,
                 folder: folder.clone(),
+                arrived: arrived.wall,
                 delivery: &accepted.delivery,
             })
     }
@@ -415,7 +420,6 @@ impl Work {
             folders: Vec::new(),
             sent: Vec::new(),
             settled: self.settled.clone(),
-            must_mend: self.must_mend,
         }
     }
 }

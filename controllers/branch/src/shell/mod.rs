@@ -194,6 +194,7 @@ impl BranchActor {
         };
         let mut ended = self.feed(first);
         while ended.is_none() {
+            let cannot_publish = self.state.retry_clock().is_some();
             let batch = tokio::select! { biased;
                 () = shutdown.cancelled(), if !asked => {
                     asked = true;
@@ -210,7 +211,7 @@ impl BranchActor {
                     Event::TurnCame.into()
                 }
                 outcome = join(&mut self.job), if self.job.is_some() => self.take_back(outcome).into(),
-                batch = self.desk.next(self.clock.as_ref()) => batch,
+                batch = self.desk.next(self.clock.as_ref(), cannot_publish) => batch,
                 () = std::future::ready(()), if self.can_take_waiting() => self.take_waiting(),
                 envelope = self.inbox.recv(), if self.takes_in && !self.desk.is_busy() => {
                     self.receive(envelope);
@@ -415,7 +416,8 @@ impl BranchActor {
             // A job goes on when nobody waits for it any more, and has its thread until then.
             let _held = thread;
             let started = Instant::now();
-            let may_push = request.publish;
+            let may_push =
+                request.publish && !(request.drafts.is_empty() && request.pending.is_empty());
             let (drafts, pending) = (request.drafts.clone(), request.pending.clone());
             let outcome = workshop.run(request);
             metrics.note_cycle(&outcome, may_push, started.elapsed());

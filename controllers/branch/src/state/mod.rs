@@ -118,13 +118,17 @@ pub struct BranchState {
     stopped: bool,
 }
 
+/// How often publishing may fail while the process stops: enough for a host that stumbles, and one that is away does not
+/// keep the next process waiting.
+const LAST_TRIES: u32 = 4;
+
 /// Why and until when the machine ends.
 #[derive(Debug, Clone, Copy)]
 struct Stopping {
     /// The monotonic moment after which nothing is tried again.
     give_up_at: Millis,
-    /// Whether one attempt was made since.
-    tried: bool,
+    /// How many attempts failed since the process began to stop.
+    failures: u32,
     /// Whether attempts go on until `give_up_at`.
     insist: bool,
 }
@@ -166,7 +170,7 @@ impl BranchState {
             Event::Recovered { deliveries, sent } => self.recovery.begin(now, deliveries, sent),
             Event::Received { arrived, message } => {
                 self.close_window_if_due(arrived);
-                if let Some(message) = self.recovery.hold_back(message) {
+                if let Some(message) = self.recovery.hold_back(arrived, message) {
                     self.receive(now, message);
                 }
             }
@@ -279,12 +283,16 @@ impl BranchState {
         self.close_window(now);
         match &mut self.stopping {
             // The process does not wait as long as a branch that is given up.
-            Some(stopping) => stopping.insist &= insist,
+            Some(stopping) if stopping.insist && !insist => {
+                stopping.insist = false;
+                self.try_at_once(now);
+            }
+            Some(_) => {}
             None => {
                 let give_up_at = now.monotonic.saturating_add(self.settings.cycle_budget);
                 self.stopping = Some(Stopping {
                     give_up_at,
-                    tried: false,
+                    failures: 0,
                     insist,
                 });
                 self.try_at_once(now);
@@ -374,10 +382,10 @@ impl BranchState {
         let unpublished =
             self.drafts.len() + self.pending.len() + usize::from(self.recovery.is_unresolved());
         let out_of_time = now.monotonic >= stopping.give_up_at && !self.waits_insisting(stopping);
-        // What came during the try has one of its own, which may wait for its turn.
-        let rests = self.cycle == CycleState::Rests;
-        let gave_its_try = stopping.tried && !stopping.insist && rests;
-        if unpublished == 0 || out_of_time || gave_its_try {
+        let retry_at = self.retry.as_ref().map(|retry| retry.retry_at.monotonic);
+        let is_hopeless = stopping.failures >= LAST_TRIES
+            || (!stopping.insist && retry_at >= Some(stopping.give_up_at));
+        if unpublished == 0 || out_of_time || is_hopeless {
             self.stopped = true;
             effects.push(Effect::Stopped { unpublished });
         }

@@ -25,11 +25,6 @@ impl BranchState {
         effects: &mut Vec<Effect>,
     ) {
         self.cycle = CycleState::Rests;
-        // A cycle that found out what an earlier writer had sent was no attempt to publish.
-        let only_asked = self.recovery.is_unresolved() && outcome.fault.is_none();
-        if let Some(stopping) = &mut self.stopping {
-            stopping.tried |= !only_asked;
-        }
         if let Some(proved) = outcome.base {
             self.take_base(now, proved);
         }
@@ -78,9 +73,6 @@ impl BranchState {
         self.cycle = CycleState::Rests;
         self.trusted = false;
         self.look_wanted = true;
-        if let Some(stopping) = &mut self.stopping {
-            stopping.tried = true;
-        }
         let message =
             "the Git job broke down; its local store is dropped and fetched again".to_owned();
         self.wait_out(

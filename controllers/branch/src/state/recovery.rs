@@ -2,7 +2,7 @@
 //!
 //! Before anything else the fate of the pushes that were on their way has to be known, for a write that landed must
 //! not be made again. Until a look has told, messages are held back in their order. Then what did not land is taken
-//! as if it had just arrived, target by target, as soon as its target is on the branch: a target is configured before
+//! in the windows that it had, target by target, as soon as its target is on the branch: a target is configured before
 //! a watch delivers for it, so nothing newer overtakes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -28,8 +28,8 @@ pub(super) struct Recovery {
     doubtful: Vec<Unanswered>,
     /// Whether no look has told about them yet.
     is_unresolved: bool,
-    /// Messages that came before their fate is known.
-    held: VecDeque<BranchMessage>,
+    /// Messages that came before their fate is known, each with when it came.
+    held: VecDeque<(Now, BranchMessage)>,
     /// Writes that are not taken yet, in order.
     waiting: Vec<RecoveredDelivery>,
     /// Since when they wait here, in wall time.
@@ -105,7 +105,11 @@ impl Recovery {
     }
 
     /// Keeps a message until the fate of every push is known. What helps to find it out goes through.
-    pub(super) fn hold_back(&mut self, message: BranchMessage) -> Option<BranchMessage> {
+    pub(super) fn hold_back(
+        &mut self,
+        arrived: Now,
+        message: BranchMessage,
+    ) -> Option<BranchMessage> {
         match message {
             BranchMessage::UseCommitter(_)
             | BranchMessage::CredentialChanged
@@ -120,15 +124,19 @@ impl Recovery {
                 if !self.is_unresolved {
                     return Some(message);
                 }
-                self.held.push_back(message);
+                self.held.push_back((arrived, message));
                 None
             }
         }
     }
 
+    fn held(&self) -> impl DoubleEndedIterator<Item = &BranchMessage> {
+        self.held.iter().map(|(_, message)| message)
+    }
+
     /// Returns how a target will be configured by a message that is held back.
     pub(super) fn held_config(&self, target: &TargetKey) -> Option<&TargetConfig> {
-        let mut held = self.held.iter().rev();
+        let mut held = self.held().rev();
         held.find_map(|message| match message {
             BranchMessage::ConfigureTarget(config) if config.key == *target => Some(&**config),
             _ => None,
@@ -136,7 +144,7 @@ impl Recovery {
     }
 
     pub(super) fn held_bytes(&self, item_charge: usize) -> usize {
-        let payload = self.held.iter().filter(|message| message.is_payload());
+        let payload = self.held().filter(|message| message.is_payload());
         payload.map(|message| message.size() + item_charge).sum()
     }
 
@@ -147,7 +155,7 @@ impl Recovery {
         for write in &self.waiting {
             *left.entry(&write.delivery.target).or_default() += 1;
         }
-        let held = self.held.iter().filter_map(|message| match message {
+        let held = self.held().filter_map(|message| match message {
             BranchMessage::Deliver(accepted) => Some((&accepted.delivery.target, 1)),
             BranchMessage::Snapshot(snapshot) => Some((&snapshot.target, 0)),
             _ => None,
@@ -216,9 +224,13 @@ impl BranchState {
                 self.recovery.waiting.push(write);
             }
         }
-        for message in std::mem::take(&mut self.recovery.held) {
-            self.close_window_if_due(now);
-            self.receive(now, message);
+        for (arrived, message) in std::mem::take(&mut self.recovery.held) {
+            let then = Now {
+                monotonic: arrived.monotonic,
+                ..now
+            };
+            self.close_window_if_due(then);
+            self.receive(then, message);
         }
     }
 
@@ -262,15 +274,21 @@ impl BranchState {
             .into_iter()
             .partition(|write| write.delivery.target == *target);
         self.recovery.waiting = elsewhere;
-        let mut pushes_before = None;
+        if here.is_empty() {
+            return;
+        }
+        let mut expected = None;
         for write in here {
             let pushes = self.recovery.pushes_of(write.number);
-            if pushes_before.replace(pushes.clone()) != Some(pushes) {
+            // A gap in the numbers was a change of another target, which closed the window.
+            let next = (write.number.next(), pushes.clone());
+            if expected.replace(next) != Some((write.number, pushes)) {
                 self.close_window(now);
             }
             let RecoveredDelivery {
                 number,
                 folder,
+                arrived,
                 delivery,
             } = write;
             if folder.is_some_and(|folder| folder != config.folder) {
@@ -278,13 +296,16 @@ impl BranchState {
                 continue;
             }
             let seen = delivery.clone();
-            self.close_window_if_due(now);
-            self.take_delivery(now, Accepted { number, delivery });
+            // These windows run by the clock of the journal, so none of them stays open.
+            let then = Now {
+                monotonic: arrived,
+                ..now
+            };
+            self.close_window_if_due(then);
+            self.take_delivery(then, Accepted { number, delivery });
             self.recovery.see(&seen);
         }
-        if !self.recovery.sent.is_empty() {
-            self.close_window(now);
-        }
+        self.close_window(now);
     }
 
     /// Gives up what waits for targets that did not come back.

@@ -26,7 +26,18 @@ impl BranchState {
     pub(super) fn wait_out(&mut self, now: Now, fault: Fault) {
         let before = self.retry.take();
         let attempts = before.as_ref().map_or(0, |retry| retry.attempts) + 1;
-        let wait = wait_after(fault.kind, attempts, &self.settings);
+        let wait = match self.stopping.as_mut().filter(|stopping| !stopping.insist) {
+            // A process that stops is in as much of a hurry as who lost a race.
+            Some(stopping) => {
+                stopping.failures += 1;
+                wait_after(
+                    PublicationFault::Contended,
+                    stopping.failures,
+                    &self.settings,
+                )
+            }
+            None => wait_after(fault.kind, attempts, &self.settings),
+        };
         let wait = wait.max(fault.not_before.unwrap_or(0));
         self.retry = Some(RetryClock {
             since: before.map_or(now, |retry| retry.since),

@@ -214,6 +214,7 @@ impl World {
             let kept = RecoveredDelivery {
                 number: accepted.number,
                 folder: self.state.folder_of(&accepted.delivery.target),
+                arrived: arrived.wall,
                 delivery: accepted.delivery.clone(),
             };
             self.unsettled.insert(accepted.number, kept);
@@ -719,17 +720,22 @@ fn an_idle_branch_is_looked_at_again_after_the_interval() {
 }
 
 #[test]
-fn shutting_down_publishes_what_is_open_and_gives_a_dead_remote_one_try() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.feed(Event::ShutDown);
-    world.end_cycle(End::Works);
-    assert_eq!(world.stopped, Some(0));
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.feed(Event::ShutDown);
-    world.end_cycle(End::Unreachable);
-    assert_eq!(world.stopped, Some(1));
+fn shutting_down_publishes_what_is_open_and_gives_a_failing_remote_a_few_quick_tries() {
+    for (failures, unpublished) in [(0, 0), (1, 0), (3, 0), (4, 1)] {
+        let mut world = World::settled();
+        world.send(delivery("a", "x", 1, "alice"));
+        world.feed(Event::ShutDown);
+        for _ in 0..failures {
+            world.end_cycle(End::Unreachable);
+            world.pass(2_500);
+        }
+        world.end_cycle(End::Works);
+        assert_eq!(
+            world.stopped,
+            Some(unpublished),
+            "after {failures} failures"
+        );
+    }
 }
 
 #[test]
@@ -1019,6 +1025,29 @@ fn what_an_earlier_writer_left_waits_for_its_target_and_not_for_ever() {
     world.pass(10_000);
     world.end_cycle(End::Works);
     assert_eq!(world.remote, []);
+}
+
+#[test]
+fn d33_changes_keep_their_windows_across_a_kill_and_while_pushes_are_in_doubt() {
+    let mut world = World::settled();
+    world.send(delivery("a", "x", 1, "alice"));
+    world.pass(6_000);
+    world.end_cycle(End::LostUnanswered);
+    for version in 2..=7 {
+        if version == 5 {
+            world.kill(false);
+        }
+        world.send(delivery("a", "x", version, "alice"));
+        world.pass(1_000);
+        world.send(delivery("a", "y", version, "alice"));
+        world.pass(6_000);
+    }
+    for _ in 0..4 {
+        world.end_cycle(End::Works);
+        world.pass(20_000);
+    }
+    let sizes = world.remote.iter().map(|(_, _, objects)| objects.len());
+    assert_eq!(sizes.collect::<Vec<_>>(), [1, 2, 2, 2, 2, 2, 2]);
 }
 
 #[test]

@@ -646,6 +646,35 @@ fn each_change_loss_and_refusal_raises_its_counters_by_one_and_no_other() {
     );
 }
 
+#[test]
+fn a_new_file_is_counted_with_its_entry_and_one_without_a_place_as_refused() {
+    let mut scene = Scene::with_document();
+    let (apps, mut counters) = (target("apps"), Counters::new());
+    let mut create = |(file, text): (&str, &str), id, name| {
+        scene.server(|server| server.commit(file, text));
+        let request = request(&[&apps], vec![draft(id, &apps, upsert(name, "1"))]);
+        let mut grown = counters.of(&request, &scene.run(request.clone()));
+        grown.retain(|series| series.starts_with("placement"));
+        grown
+    };
+    let in_the_way = ("apps/team-a/configmaps/blocked.yaml/note.txt", "a folder");
+    assert_eq!(
+        create(in_the_way, 1, "blocked"),
+        ["placement_refusals_total invalid_path +1"]
+    );
+    let listing = (
+        "apps/kustomization.yaml",
+        "resources:\n- team-a/configmaps/x.yaml\n",
+    );
+    assert_eq!(
+        create(listing, 2, "listed"),
+        [
+            "placement_kustomization_entries_total added +1",
+            "placements_total kustomize_root +1"
+        ]
+    );
+}
+
 /// A snapshot of a collection that holds nothing.
 fn nothing_there(id: u64, target: &Arc<TargetConfig>) -> Arc<Draft> {
     let window = draft(id, target, upsert("x", "1"));

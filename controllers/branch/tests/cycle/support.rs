@@ -168,6 +168,15 @@ impl Remote for Line {
         self.0.lock().unwrap().end_by = moment;
     }
 
+    fn deepen(
+        &mut self,
+        store: &mut Store,
+        tip: &CommitId,
+        _: std::num::NonZeroU32,
+    ) -> Result<(), RemoteError> {
+        self.fetch(store, tip, None)
+    }
+
     fn push(&mut self, request: &PushRequest) -> PushOutcome {
         let mut server = self.0.lock().unwrap();
         server.pushes += 1;

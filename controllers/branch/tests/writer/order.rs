@@ -46,6 +46,10 @@ impl Journal for Slow {
         Ok(appended)
     }
 
+    fn note_unwritten(&mut self, entries: &[Entry<'_>]) {
+        self.inner.note_unwritten(entries);
+    }
+
     fn mend(&mut self) -> Result<(), JournalError> {
         self.inner.mend()
     }
@@ -140,6 +144,10 @@ impl Journal for Fragile {
         self.inner.append(entries, durability)
     }
 
+    fn note_unwritten(&mut self, entries: &[Entry<'_>]) {
+        self.inner.note_unwritten(entries);
+    }
+
     fn mend(&mut self) -> Result<(), JournalError> {
         self.check()?;
         self.inner.mend()
@@ -201,9 +209,102 @@ fn accept_first(journal: &mut FileJournal) {
     let entry = Entry::Accepted {
         number: DeliveryNumber(1),
         folder: Some(FolderPath::new("apps").unwrap()),
+        arrived: 0,
         delivery: &accepted,
     };
     journal.append(&[entry], Durability::Synced).unwrap();
+}
+
+#[test]
+fn d33_what_was_published_while_the_disk_was_full_is_not_published_again_by_the_next_writer() {
+    with_places(|server, places| async move {
+        let mut journal = places.journal();
+        journal.recover();
+        accept_first(&mut journal);
+        drop(journal);
+        let successor = places.data.join("journal.new");
+        std::os::unix::fs::symlink("/dev/full", &successor).unwrap();
+        let writer = Writer::start(&places).await;
+        wait_for(&writer, |state| {
+            matches!(state, JournalState::Failing { .. })
+        })
+        .await;
+        let edit = Edit::new("bob", "x", 2);
+        writer.handle.offer(edit.delivery()).await.unwrap();
+        assert_eq!(writer.stop().await, 0);
+
+        std::fs::remove_file(successor).unwrap();
+        assert_eq!(Writer::start(&places).await.stop().await, 0);
+        wait_for_edits(&server, &[1, 2]).await;
+    });
+}
+
+#[test]
+fn case_7_an_unanswered_push_is_found_far_below_the_tip_although_the_store_is_lost() {
+    with_places(|server, places| async move {
+        let repository = server.repository("platform").unwrap();
+        let tip = || model::CommitId::new(repository.branch("main").unwrap()).unwrap();
+        let on = Some(tip());
+        let mut commits = Vec::new();
+        for number in 1..=12 {
+            let writer = Writer::start(&places).await;
+            let edit = Edit::new("alice", "x", number);
+            writer.handle.offer(edit.delivery()).await.unwrap();
+            assert_eq!(writer.stop().await, 0);
+            commits.push(tip());
+        }
+        // As if who sent the first had never heard of it, and the others were somebody else's.
+        let mut journal = places.journal();
+        journal.recover();
+        accept_first(&mut journal);
+        let sent = branch::journal::Sent {
+            commit: commits[0].clone(),
+            on,
+            numbers: branch::journal::Numbers::one(DeliveryNumber(1)),
+        };
+        journal
+            .append(&[Entry::Sent(&sent)], Durability::Synced)
+            .unwrap();
+        drop(journal);
+        std::fs::remove_dir_all(places.data.join("store")).unwrap();
+
+        assert_eq!(Writer::start(&places).await.stop().await, 0);
+        assert_eq!(Some(&tip()), commits.last());
+        assert_eq!(places.journal().recover().deliveries, []);
+    });
+}
+
+#[test]
+fn a_change_for_a_target_that_is_not_there_is_counted_once_as_dropped() {
+    with_places(|server, places| async move {
+        let _runs_meanwhile = server;
+        let mut registrar = board::metrics::Registrar::new("test");
+        let around = Surroundings {
+            metrics: crate::support::metrics(&mut registrar),
+            ..around(Box::new(places.journal()), Arc::new(SystemClock::start()))
+        };
+        let writer = Writer::start_in(&places, around).await;
+        let mut delivery = Edit::new("alice", "x", 1).delivery();
+        delivery.target.name = model::ObjectName::new("gone").unwrap();
+        writer.handle.offer(delivery).await.unwrap();
+        assert_eq!(writer.stop().await, 0);
+        let mut grown = Vec::new();
+        for family in registrar.finish().0.gather() {
+            let series = family.get_metric().iter();
+            let sum: f64 = series.map(|one| one.get_counter().get_value()).sum();
+            // Whether the first look came before the end is chance.
+            if sum > 0.0 && !family.name().contains("fetches") {
+                grown.push(format!("{} {sum}", family.name()));
+            }
+        }
+        assert_eq!(
+            grown,
+            [
+                "test_git_writes_dropped_total 1",
+                "test_journal_writes_total 1"
+            ]
+        );
+    });
 }
 
 #[test]

@@ -144,7 +144,7 @@ pub(crate) fn around(journal: Box<dyn Journal>, clock: Arc<dyn Clock>) -> Surrou
     Surroundings {
         clock,
         occurrences,
-        metrics: metrics(),
+        metrics: metrics(&mut Registrar::new("test")),
         recorder: None,
         journal: Some(journal),
         turns: Arc::new(Turns::new(1, branch::turns::LONGEST)),
@@ -169,11 +169,10 @@ impl Keyring for Nothing {
     }
 }
 
-fn metrics() -> BranchMetrics {
-    let mut registrar = Registrar::new("test");
+pub(crate) fn metrics(registrar: &mut Registrar) -> BranchMetrics {
     let directory = DirectoryWriter::new().reader();
     let provider = GitProviderKey::new(namespace(), ObjectName::new("platform").unwrap());
-    Metrics::register(&mut registrar, &directory)
+    Metrics::register(registrar, &directory)
         .unwrap()
         .of(&key(), &provider)
 }

@@ -206,6 +206,7 @@ fn leave_a_journal(data: &Path) -> std::path::PathBuf {
     let entry = Entry::Accepted {
         number: DeliveryNumber(1),
         folder: None,
+        arrived: 0,
         delivery: &delivery,
     };
     journal.append(&[entry], Durability::Synced).unwrap();
@@ -287,6 +288,15 @@ impl Remote for Hanging {
         _: Option<&CommitId>,
     ) -> Result<(), RemoteError> {
         Err(self.hang())
+    }
+
+    fn deepen(
+        &mut self,
+        store: &mut Store,
+        tip: &CommitId,
+        _: std::num::NonZeroU32,
+    ) -> Result<(), RemoteError> {
+        self.fetch(store, tip, None)
     }
 
     fn push(&mut self, _: &PushRequest) -> PushOutcome {

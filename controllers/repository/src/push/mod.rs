@@ -187,7 +187,11 @@ impl SettledSession {
                     words: &text::spoken(&self.report.words),
                 },
             ),
-            Err(error) => PushOutcome::Transient(error),
+            // A proxy that sends a request twice hands back the rejection of the second one.
+            Err(cause) => PushOutcome::Ambiguous {
+                sent: request.new.clone(),
+                cause,
+            },
         }
     }
 }

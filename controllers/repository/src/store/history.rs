@@ -16,8 +16,19 @@ use crate::error::StoreError;
 pub struct History {
     /// The commits, nearest to the tip first; the base is not among them.
     pub commits: Vec<CommitId>,
-    /// Whether these are all, or the bound was reached.
-    pub complete: bool,
+    /// Why there are no more.
+    pub end: HistoryEnd,
+}
+
+/// Where a walk through history ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HistoryEnd {
+    /// At the base or at first commits: these are all.
+    Complete,
+    /// At a commit whose parents were not fetched.
+    Shallow,
+    /// At the bound.
+    Limit,
 }
 
 impl History {
@@ -31,43 +42,28 @@ pub(super) fn between(
     objects: &Objects,
     shallow_file: &Path,
     tip: &CommitId,
-    base: &CommitId,
+    base: Option<&CommitId>,
     limit: usize,
 ) -> Result<History, StoreError> {
-    let mut walk = Walk::from(objects, shallow_file, tip, Some(object_id(base)?))?;
+    let mut walk = Walk::from(objects, shallow_file, tip, base.map(object_id).transpose()?)?;
     let mut commits = Vec::new();
     while let Some(id) = walk.next()? {
         if commits.len() == limit {
             return Ok(History {
                 commits,
-                complete: false,
+                end: HistoryEnd::Limit,
             });
         }
         commits.push(commit_id(&id));
     }
     Ok(History {
         commits,
-        complete: true,
+        end: if walk.cut_off.is_subset(&walk.seen) {
+            HistoryEnd::Complete
+        } else {
+            HistoryEnd::Shallow
+        },
     })
-}
-
-pub(super) fn is_descendant(
-    objects: &Objects,
-    shallow_file: &Path,
-    tip: &CommitId,
-    ancestor: &CommitId,
-    limit: usize,
-) -> Result<bool, StoreError> {
-    let ancestor = object_id(ancestor)?;
-    let mut walk = Walk::from(objects, shallow_file, tip, None)?;
-    for _ in 0..limit {
-        match walk.next()? {
-            Some(id) if id == ancestor => return Ok(true),
-            Some(_) => {}
-            None => return Ok(false),
-        }
-    }
-    Ok(false)
 }
 
 /// Reads the commits whose parents were left out of a fetch, one id a line; no file means none.
@@ -88,6 +84,8 @@ struct Walk<'a> {
     boundary: BTreeSet<ObjectId>,
     queue: VecDeque<ObjectId>,
     seen: BTreeSet<ObjectId>,
+    /// The parents of the commits at the boundary.
+    cut_off: BTreeSet<ObjectId>,
 }
 
 impl<'a> Walk<'a> {
@@ -107,6 +105,7 @@ impl<'a> Walk<'a> {
             boundary,
             queue: VecDeque::new(),
             seen: stop.into_iter().collect(),
+            cut_off: BTreeSet::new(),
         };
         walk.visit(start);
         Ok(walk)
@@ -122,10 +121,11 @@ impl<'a> Walk<'a> {
         let Some(id) = self.queue.pop_front() else {
             return Ok(None);
         };
-        if !self.boundary.contains(&id) {
-            let links = self.objects.read_commit(&id)?;
-            let links =
-                links.ok_or_else(|| self.objects.damage(format!("commit {id} is missing")))?;
+        let links = self.objects.read_commit(&id)?;
+        let links = links.ok_or_else(|| self.objects.damage(format!("commit {id} is missing")))?;
+        if self.boundary.contains(&id) {
+            self.cut_off.extend(links.parents);
+        } else {
             for parent in links.parents {
                 self.visit(parent);
             }

@@ -36,7 +36,7 @@ use crate::snapshot::{self, Snapshots, TreeSnapshot};
 use crate::text;
 
 pub use commit::CommitText;
-pub use history::History;
+pub use history::{History, HistoryEnd};
 use objects::NewObject;
 pub(crate) use objects::{Derivation, Objects, object_id};
 pub use pack::Pack;
@@ -69,6 +69,8 @@ pub struct Store {
     /// The last accepted commit, while it waits to be written.
     waiting: Option<CommitId>,
     wear: Cell<Wear>,
+    /// Whether catching up with the remote took too long, so that the next fetch leaves history out.
+    pub(crate) is_far_behind: bool,
 }
 
 impl std::fmt::Debug for Store {
@@ -119,6 +121,7 @@ impl Store {
             objects,
             snapshots: Snapshots::default(),
             waiting: None,
+            is_far_behind: false,
             wear: Cell::new(Wear::of(&packs_of(dir))),
         };
         store.objects.check_present()?;
@@ -185,23 +188,10 @@ impl Store {
     pub fn history_between(
         &self,
         tip: &CommitId,
-        base: &CommitId,
+        base: Option<&CommitId>,
         limit: usize,
     ) -> Result<History, StoreError> {
         history::between(&self.objects, &self.shallow_file(), tip, base, limit)
-    }
-
-    /// Says whether `ancestor` is `tip` or one of the `limit` commits before it.
-    ///
-    /// # Errors
-    /// Fails when `tip` is not in the store or the store is damaged.
-    pub fn is_descendant(
-        &self,
-        tip: &CommitId,
-        ancestor: &CommitId,
-        limit: usize,
-    ) -> Result<bool, StoreError> {
-        history::is_descendant(&self.objects, &self.shallow_file(), tip, ancestor, limit)
     }
 
     /// Takes the objects of a pack, as a remote does that somebody pushed to.

@@ -3,10 +3,12 @@
 //!
 //! Cases are numbered as the crate `repository` numbers them. Cases that can share an operator run side by side, each
 //! with a repository and a namespace of its own, because most of their time is waiting. What the wire cannot carry to the
-//! operator is proved in `repository`: 4, 21, 23, 26, 28 to 30, 33, 34.
+//! operator is proved in `repository`: 4, 21, 23, 26, 28 to 30, 33, 34. Of case 23 the push options are left
+//! out: nothing configures any.
 
 mod absent;
 mod callers;
+mod claims;
 mod offsets;
 mod races;
 mod refusals;

@@ -161,15 +161,14 @@ const OBJECTS: usize = 5;
 
 fn b149_nothing_can_be_published(stage: &Stage, case: &str, relay: &Relay, is_down: &AtomicBool) {
     let place = Place::seeded(stage, case);
-    let mut mirror = place.mirror_through(relay);
-    // Each edit is a commit of its own, also when all of them are found in the journal at once.
-    "0s".clone_into(&mut mirror.idle_timeout);
-    place.start(&mirror);
+    place.start(&place.mirror_through(relay));
     is_down.store(true, Ordering::SeqCst);
     for value in ["first", "second"] {
         for object in 0..OBJECTS {
             place.edit(&format!("object-{object}"), value);
         }
+        // Two windows, which stay two when all of it is found in the journal at once.
+        std::thread::sleep(std::time::Duration::from_secs(2));
     }
     let conditions = stage.conditions(&place.name, "gittarget/demo");
     let said = conditions.wait("Ready", |found| {
@@ -196,6 +195,12 @@ fn b149_nothing_can_be_published(stage: &Stage, case: &str, relay: &Relay, is_do
         (scrape.sum("resource_condition", &labels) == 1.0).then_some(())
     })
     .unwrap();
+    let scrape = Scrape::of(stage.metrics_port).unwrap();
+    let gauge = |family| scrape.sum(family, &[&name, "provider_name=\"platform\""]);
+    assert_eq!(gauge("git_branch_targets"), 1.0);
+    assert!(gauge("git_retained_bytes") >= 1024.0 * 2.0 * OBJECTS as f64);
+    let oldest = gauge("git_retained_oldest_timestamp_seconds");
+    assert!(0.0 < oldest && oldest < gauge("git_next_retry_timestamp_seconds"));
 }
 
 fn b149_each_edit_is_there(stage: &Stage, case: &str) {

@@ -64,6 +64,16 @@ fn d33_the_whole_data_folder_is_lost(stage: &Stage) {
     place.edit("settings", "second");
     place.wait_branch(["False", "PushSessionFailed", "cannot be reached"]);
     fs::remove_dir_all(stage.data_folder()).unwrap();
+    wait::until(
+        "the waiting write to be on the disk again",
+        wait::GENEROUS,
+        || {
+            let journals = fs::read_dir(stage.data_folder().join("journals")).ok()?;
+            let mut journals = journals.filter_map(|entry| fs::read(entry.ok()?.path()).ok());
+            journals.find(|bytes| String::from_utf8_lossy(bytes).contains("second"))
+        },
+    )
+    .unwrap();
     place.edit("settings", "third");
     let conditions = stage.conditions(&place.name, "gitbranch/main");
     let view = ["get", "branchstatus", "main", "-n", &place.name];
