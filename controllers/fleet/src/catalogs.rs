@@ -8,16 +8,23 @@ use board::Reader;
 use branch::cycle::Catalogs;
 use manifests::TypeCatalog;
 use manifests::plan::Defaults;
-use model::TargetKey;
-use source::TypeCatalogView;
+use model::{DesiredObject, TargetKey};
+use source::{Connection, TypeCatalogView};
 
 /// Finds the catalog of a target through the source that it is mirrored from.
 #[derive(Clone, Default)]
 pub(crate) struct CatalogsByTarget {
-    readers: Arc<ArcSwap<BTreeMap<TargetKey, Reader<TypeCatalogView>>>>,
+    clusters: Arc<ArcSwap<BTreeMap<TargetKey, Cluster>>>,
     /// What each view came to, so that it is read once. A value that somebody else replaces in the meantime is
     /// read again.
     read: Arc<ArcSwap<BTreeMap<TargetKey, Known>>>,
+}
+
+/// The cluster that a target is mirrored from.
+pub(crate) struct Cluster {
+    pub(crate) catalog: Reader<TypeCatalogView>,
+    pub(crate) connection: Connection,
+    pub(crate) settings: Arc<source::Settings>,
 }
 
 /// What one view says.
@@ -43,15 +50,15 @@ impl Known {
 }
 
 impl CatalogsByTarget {
-    pub(crate) fn set(&self, readers: BTreeMap<TargetKey, Reader<TypeCatalogView>>) {
+    pub(crate) fn set(&self, clusters: BTreeMap<TargetKey, Cluster>) {
         let mut read = BTreeMap::clone(&self.read.load());
-        read.retain(|target, _| readers.contains_key(target));
-        self.readers.store(Arc::new(readers));
+        read.retain(|target, _| clusters.contains_key(target));
+        self.clusters.store(Arc::new(clusters));
         self.read.store(Arc::new(read));
     }
 
     fn known(&self, target: &TargetKey) -> Option<Known> {
-        let view = self.readers.load().get(target).map(Reader::now)?;
+        let view = self.clusters.load().get(target)?.catalog.now();
         let read = self.read.load();
         let known = read.get(target);
         if let Some(known) = known.filter(|known| Arc::ptr_eq(&known.view, &view)) {
@@ -74,5 +81,22 @@ impl Catalogs for CatalogsByTarget {
     fn defaults(&self, target: &TargetKey) -> Defaults {
         self.known(target)
             .map_or_else(Defaults::builtin, |known| known.defaults)
+    }
+
+    fn read_as(
+        &self,
+        target: &TargetKey,
+        object: &DesiredObject,
+        version: &str,
+    ) -> Result<Option<DesiredObject>, String> {
+        let clusters = self.clusters.load_full();
+        let cluster = clusters
+            .get(target)
+            .ok_or("the target has no source any more")?;
+        // Git jobs run on threads of the runtime that may block.
+        let read = cluster
+            .connection
+            .read_as(object, version, &cluster.settings);
+        tokio::runtime::Handle::current().block_on(read)
     }
 }

@@ -19,6 +19,7 @@ pub mod plan;
 
 mod actor;
 mod connection;
+mod conversion;
 mod fault;
 pub mod metrics;
 mod watch;

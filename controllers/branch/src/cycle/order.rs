@@ -1,11 +1,12 @@
 //! The order in which one run of the Git job works.
 
+use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use board::{ProvedBy, PublicationFault};
-use model::CommitId;
+use model::{CommitId, TargetKey};
 use repository::{Advertisement, HistoryEnd, SigningKey};
 
 use super::fault::{from_remote, from_store, store_is_closed};
@@ -29,6 +30,8 @@ pub(super) struct Cycle<'a> {
     pub pending: Vec<Arc<PendingWrite>>,
     /// Whether the remote was asked in this cycle.
     pub looked: bool,
+    /// The targets whose cluster did not answer in this cycle, and is not waited for again.
+    pub silent: BTreeSet<TargetKey>,
     /// To which depth the history of the tip was asked for.
     depth: NonZeroU32,
     /// What its commits are signed with, once the first one asked.
@@ -53,6 +56,7 @@ impl Workshop {
             outcome: CycleOutcome::default(),
             pending,
             looked: false,
+            silent: BTreeSet::new(),
             depth: NonZeroU32::MIN,
             signing: None,
         };

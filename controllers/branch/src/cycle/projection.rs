@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use manifests::plan::in_other_versions;
 use manifests::{FileEdit, Intent, Outcome, Policy, PruneMode};
 use model::{Author, CommitId, FileTree, Files, Now, Refusal, RefusalScope, TargetKey};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
@@ -225,8 +226,39 @@ impl Cycle<'_> {
         }
     }
 
-    /// Plans on what the attempt's last commit holds, for a write of the given moment.
+    /// Plans on what the attempt's last commit holds, for a write of the given moment. An object whose document is
+    /// written in another version is read in that version where it differs (D58).
     pub(super) fn plan(
+        &mut self,
+        files: &Files,
+        intents: &[Intent],
+        policy: &Policy,
+        target: &TargetKey,
+        at: Now,
+    ) -> Result<Outcome, Fault> {
+        let outcome = self.plan_as_read(files, intents, policy, target, at)?;
+        let folder = self.shop.folders.known(&policy.folder);
+        let mut converted = Vec::new();
+        for (object, version) in in_other_versions(folder, intents, &outcome) {
+            if self.silent.contains(target) {
+                break;
+            }
+            match self.shop.catalogs.read_as(target, &object, &version) {
+                Ok(read) => converted.extend(read.map(|read| Intent::Upsert(Arc::new(read)))),
+                Err(why) => {
+                    tracing::warn!(%target, object = %object.id(), version, "cannot read the version of a document: {why}");
+                    self.silent.insert(target.clone());
+                }
+            }
+        }
+        if converted.is_empty() {
+            return Ok(outcome);
+        }
+        // Of several upserts of one object the last counts.
+        self.plan_as_read(files, &[intents, &converted].concat(), policy, target, at)
+    }
+
+    fn plan_as_read(
         &mut self,
         files: &Files,
         intents: &[Intent],

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use manifests::plan::Defaults;
 use manifests::{Encryption, Folder, Intent, Mode, Outcome, Policy, Sealing, TypeCatalog};
-use model::{CommitId, FileTree, FolderPath, Now, ServedType, Signature, TargetKey};
+use model::{CommitId, DesiredObject, FileTree, FolderPath, Now, ServedType, Signature, TargetKey};
 use rand::Rng as _;
 use repository::{Attempt, ObjectFormat, Remote, SigningKey, Store};
 
@@ -31,6 +31,20 @@ pub trait Catalogs: Send + Sync {
     /// Returns what the cluster fills in by itself; as far as nothing is known of it, what every cluster does.
     fn defaults(&self, _target: &TargetKey) -> Defaults {
         Defaults::builtin()
+    }
+
+    /// Reads the same state of an object in another version of its type (D58); `None` where the cluster has no such
+    /// version, or that state no more. May block.
+    ///
+    /// # Errors
+    /// Says why the cluster cannot be asked.
+    fn read_as(
+        &self,
+        _target: &TargetKey,
+        _object: &DesiredObject,
+        _version: &str,
+    ) -> Result<Option<DesiredObject>, String> {
+        Ok(None)
     }
 }
 

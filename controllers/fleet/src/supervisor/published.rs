@@ -7,6 +7,7 @@ use board::{BranchEntry, Directory, SourceEntry};
 use model::GitBranchKey;
 
 use super::Fleet;
+use crate::catalogs::Cluster;
 
 impl Fleet {
     pub(super) fn publish_directory(&self) {
@@ -37,11 +38,17 @@ impl Fleet {
     }
 
     pub(super) fn publish_targets(&self) {
-        let readers = self.placements.iter().filter_map(|(target, placement)| {
+        let settings = Arc::new(self.settings.source.clone());
+        let clusters = self.placements.iter().filter_map(|(target, placement)| {
             let source = self.sources.get(&placement.order.source)?;
-            Some((target.clone(), source.catalog.clone()))
+            let cluster = Cluster {
+                catalog: source.catalog.clone(),
+                connection: source.order.connection.clone(),
+                settings: Arc::clone(&settings),
+            };
+            Some((target.clone(), cluster))
         });
-        self.lookups.catalogs.set(readers.collect());
+        self.lookups.catalogs.set(clusters.collect());
         let orders = self.placements.iter().map(|(target, placement)| {
             let encryption = placement.order.encryption.as_ref();
             let keys = encryption.map(|encryption| Arc::clone(&encryption.encryption));

@@ -10,7 +10,7 @@
 //! `wanted` says what a document should hold (with `defaults`, `dependent` and `equivalent`, which `settle` walks
 //! with), `edits` makes the text, `check` reads it once more, `structure` lists what comes and goes and builds again,
 //! with `compare` and `readers` (builds elsewhere); `refuse` words the refusals, `explain` adds to them what they
-//! leave out.
+//! leave out, and `versions` finds those that another reading of the object lifts.
 
 mod absent;
 mod bootstrap;
@@ -36,6 +36,7 @@ mod structure;
 #[cfg(test)]
 mod tests;
 mod texts;
+mod versions;
 mod wanted;
 mod wishes;
 
@@ -57,6 +58,7 @@ pub use outcome::{
 };
 pub use policy::{Applier, Mode, Policy, PruneMode};
 pub use seal::{Encryption, Sealing};
+pub use versions::in_other_versions;
 
 /// Plans a batch of intents on the files of one commit. `folder` is what is known of the policy's folder from an
 /// earlier commit, or [`Folder::new`]; it is brought to this commit, and only what differs is read. Outside

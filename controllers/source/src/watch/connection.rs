@@ -96,7 +96,11 @@ impl KubeCollection {
             continue_token: after,
             ..ListParams::default()
         };
-        let request = Request::new(&self.path).list(&parameters);
+        self.list_with(&parameters).await
+    }
+
+    pub(crate) async fn list_with(&self, parameters: &ListParams) -> Result<Page, Fault> {
+        let request = Request::new(&self.path).list(parameters);
         let request = request.map_err(kube::Error::BuildRequest)?;
         let list: List = self.client.request(request).await?;
         Ok(Page {

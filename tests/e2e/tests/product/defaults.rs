@@ -111,3 +111,56 @@ fn d27_what_the_cluster_adds_to_documents_of_people_makes_no_commit() {
     assert_eq!(next_change(&stage, 3), ["+  replicas: 3"]);
     stage.stop_operator().unwrap();
 }
+
+/// Of a version that the API server does not prefer, with a field that the preferred one spells otherwise.
+const OLD_AUTOSCALER: &str = "\
+apiVersion: autoscaling/v1
+kind: HorizontalPodAutoscaler
+metadata: {name: web, namespace: team-a}
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}
+  maxReplicas: 5
+  targetCPUUtilizationPercentage: 70 # measured
+";
+
+#[test]
+fn d58_a_document_of_another_version_keeps_it_and_each_edit_has_its_own_state() {
+    let setting = Setting {
+        control_plane: ControlPlane::builder().controllers(Controllers::ClusterAndWorkloads),
+        seed: vec![(format!("{FOLDER}/web.yaml"), OLD_AUTOSCALER.to_owned())],
+        idle_timeout: "0s".to_owned(),
+        ..Setting::default()
+    };
+    let control_plane = setting.control_plane.clone().start().unwrap();
+    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
+    stage.apply_mirror(&setting).unwrap();
+    stage.admin.apply(OLD_AUTOSCALER).unwrap();
+    // The old version shows parts of the status as annotations.
+    let judged = "--for=condition=AbleToScale=False";
+    stage
+        .admin
+        .run(&["wait", "hpa/web", "-n", TEAM, judged, "--timeout=180s"])
+        .unwrap();
+    let (built_in, _) = RULE.split_once("    - {apiGroups: [example.com]").unwrap();
+    stage.admin.apply(built_in).unwrap();
+    stage.start_operator().unwrap();
+    stage.wait_current("demo").unwrap();
+
+    // Edits that wait for the host are planned when later ones were made already.
+    stage.git.stop();
+    let states = ["70", "60", "50", "40"].map(|share| OLD_AUTOSCALER.replace("70", share));
+    for state in &states[1..] {
+        stage.admin.apply(state).unwrap();
+    }
+    stage.git.resume().unwrap();
+    stage
+        .wait_file("web.yaml", |text| text.contains("40 #"))
+        .unwrap();
+    let commits = stage.repository.commits("main").unwrap();
+    let shown = commits.iter().rev().map(|commit| {
+        let file = format!("{commit}:{FOLDER}/web.yaml");
+        stage.repository.git(&["show", &file]).unwrap() + "\n"
+    });
+    assert_eq!(shown.collect::<Vec<_>>(), states);
+    stage.stop_operator().unwrap();
+}

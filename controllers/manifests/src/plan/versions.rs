@@ -1,0 +1,51 @@
+//! Objects that can be planned once they are read in the version of their document (D58).
+
+use std::sync::Arc;
+
+use model::{DesiredObject, ResourceId};
+
+use super::wishes::{self, Wish};
+use super::{Intent, Outcome};
+use crate::folder::{AcceptedFolder, Folder};
+
+/// Returns the refused objects of a plan whose document is written in another version of their type, each with that
+/// version. Only an API server can convert them.
+pub fn in_other_versions(
+    folder: &Folder,
+    intents: &[Intent],
+    outcome: &Outcome,
+) -> Vec<(Arc<DesiredObject>, String)> {
+    if outcome.refusals().next().is_none() {
+        return Vec::new();
+    }
+    let Ok(folder) = folder.accept() else {
+        return Vec::new();
+    };
+    let wishes = wishes::named(intents);
+    let other = |id: &ResourceId| {
+        let Wish::Upsert(object) = wishes.get(id)? else {
+            return None;
+        };
+        let written = api_version(folder, id)?;
+        let version = written.rsplit('/').next()?;
+        (version != object.served().version).then(|| (Arc::clone(object), version.to_owned()))
+    };
+    let refused = outcome.refusals().filter_map(|one| one.object.as_ref());
+    refused.filter_map(other).collect()
+}
+
+/// Returns the `apiVersion` that the folder gives an object, by a document of its own or by a build.
+fn api_version(folder: AcceptedFolder<'_>, id: &ResourceId) -> Option<String> {
+    if let Some(document) = folder.find(id) {
+        return Some(document.api_version.to_string());
+    }
+    let (_, built) = folder.object(folder.made(id).first()?)?;
+    Some(
+        built
+            .node
+            .to_value()
+            .get("apiVersion")?
+            .as_str()?
+            .to_owned(),
+    )
+}
