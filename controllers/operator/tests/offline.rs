@@ -915,3 +915,57 @@ fn what_belongs_to_git_itself_is_no_repository() {
     assert_eq!(code(&run(dir.path(), &["analyze", "."], "")), 3);
     assert_eq!(code(&run(dir.path(), &["analyze", "work"], "")), 0);
 }
+
+#[test]
+fn d21_pj_9_the_removal_of_what_is_left_out_leaves_its_document() {
+    let dir = repository(&[("apps/x.yaml", APP)]);
+    let words = [
+        "plan",
+        "--path",
+        "apps",
+        "--remove",
+        "-",
+        "--applier",
+        "Kustomization/flux/ours",
+        "-o",
+        "json",
+    ];
+    let of = |name: &str| {
+        let prefix = "kustomize.toolkit.fluxcd.io";
+        format!("labels: {{{prefix}/name: {name}, {prefix}/namespace: flux}}")
+    };
+    let owned = "ownerReferences: [{kind: Widget, name: w, controller: true}]".to_owned();
+    for (more, wanted) in [
+        (owned, [0, 1]),
+        (of("theirs"), [0, 1]),
+        (of("ours"), [1, 0]),
+    ] {
+        let metadata = format!("metadata:\n  deletionTimestamp: now\n  {more}");
+        let report = json(&run(
+            dir.path(),
+            &words,
+            &APP.replace("metadata:", &metadata),
+        ));
+        let counts = ["edits", "leftOut"].map(|list| report[list].as_array().unwrap().len());
+        assert_eq!(counts, wanted, "{more}");
+    }
+}
+
+#[test]
+fn d20_a_live_object_without_its_managers_is_told() {
+    let dir = repository(&[]);
+    for (more, is_told) in [("", true), (", managedFields: []", false)] {
+        let service = format!(
+            "apiVersion: v1\nkind: Service\nmetadata: {{name: a, namespace: b, uid: c{more}}}\nspec: {{type: NodePort}}\n"
+        );
+        let output = run(
+            dir.path(),
+            &["plan", "--path", "apps", "--upsert", "-"],
+            &service,
+        );
+        assert_eq!(
+            text(&output.stderr).contains("--show-managed-fields"),
+            is_told
+        );
+    }
+}

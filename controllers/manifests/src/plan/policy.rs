@@ -99,7 +99,7 @@ impl Applier {
 
     /// Says whether an object that carries this owner belongs to the applier. Argo CD writes the name alone, or
     /// the namespace before it where applications live in several.
-    pub(crate) fn owns(&self, owner: &ApplierOwner) -> bool {
+    pub fn owns(&self, owner: &ApplierOwner) -> bool {
         match (self, owner) {
             (
                 Self::Flux { namespace, name },

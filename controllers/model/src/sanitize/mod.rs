@@ -33,11 +33,12 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
     let id = identity(live)?;
     let metadata = live.value.get("metadata").and_then(Value::as_object);
     let metadata = metadata.ok_or_else(|| malformed("it has no metadata"))?;
-    if metadata.contains_key("deletionTimestamp") {
-        return Err(LeftOut::Terminating);
-    }
     if let Some(left_out) = intent::left_out(live, &id, metadata) {
         return Err(left_out);
+    }
+    // Second, because what is left out anyway keeps its document while it is being deleted (D21).
+    if metadata.contains_key("deletionTimestamp") {
+        return Err(LeftOut::Terminating);
     }
     let text = |key: &str| {
         metadata

@@ -18,8 +18,8 @@ use serde_json::{Map, Value, json};
 use super::arguments::{Plan, PlanOutput};
 use super::disk::{Disk, check_folder, unread};
 use super::objects::{
-    Given, Types, is_never_mirrored, read_live_objects, read_objects, read_snapshot,
-    read_standard_input_once, read_text, title,
+    Given, Types, read_live_objects, read_objects, read_snapshot, read_standard_input_once,
+    read_text, title,
 };
 use super::report::{
     self, DecisionReport, EditReport, FolderReport, LayoutReport, LeftOutReport, ObjectReport,
@@ -32,6 +32,8 @@ struct Question {
     intents: Vec<Intent>,
     refused: Vec<RefusalReport>,
     left_out: Vec<LeftOutReport>,
+    /// How many live objects came without `managedFields` although those may matter.
+    without_managers: usize,
     policy: Policy,
     encryption: Option<Encryption>,
     types: Types,
@@ -90,13 +92,14 @@ fn ask(arguments: &Plan) -> Result<Question, Problem> {
         intents: Vec::new(),
         refused: Vec::new(),
         left_out: Vec::new(),
+        without_managers: 0,
         policy,
         encryption: encryption(arguments)?,
         types,
     };
     for file in &arguments.upsert {
         for object in read_live_objects(file)? {
-            match question.types.given(object) {
+            match question.given(object) {
                 Given::Desired(object) => question.intents.push(Intent::Upsert(object)),
                 other => question.set_aside(other),
             }
@@ -106,10 +109,7 @@ fn ask(arguments: &Plan) -> Result<Question, Problem> {
     for file in &arguments.remove {
         for object in read_live_objects(file)? {
             match question.types.identity(&object) {
-                Ok(id) if is_never_mirrored(&id.type_id) => {
-                    question.set_aside(Given::NeverMirrored(Some(id), object));
-                }
-                Ok(id) => question.intents.push(Intent::Remove { id }),
+                Ok(id) => question.remove(id, object),
                 Err(problem) => problems.push(format!("{}: {problem}", file.display())),
             }
         }
@@ -132,6 +132,37 @@ fn ask(arguments: &Plan) -> Result<Question, Problem> {
 }
 
 impl Question {
+    /// Judges an object that is there.
+    fn given(&mut self, object: Map<String, Value>) -> Given {
+        let has = |key| {
+            object
+                .get("metadata")
+                .is_some_and(|metadata| metadata.get(key).is_some())
+        };
+        // What a server sent has a uid, and the fields whose meaning depends on who wrote them are all in `spec`.
+        let is_stripped = has("uid") && !has("managedFields") && object.contains_key("spec");
+        self.without_managers += usize::from(is_stripped);
+        self.types.given(object)
+    }
+
+    /// Notes that an object is gone. One that was left out while it was there leaves its document alone (D21, PJ-9).
+    fn remove(&mut self, id: ResourceId, mut object: Map<String, Value>) {
+        if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
+            metadata.remove("deletionTimestamp");
+        }
+        match self.types.given(object) {
+            Given::Desired(object) => {
+                let owners = self.policy.applier.as_ref().zip(object.applier());
+                self.intents.push(match owners {
+                    // The planner leaves it out, and says whose it is.
+                    Some((applier, owner)) if !applier.owns(owner) => Intent::Upsert(object),
+                    Some(_) | None => Intent::Remove { id },
+                });
+            }
+            other => self.set_aside(other),
+        }
+    }
+
     /// Notes an object that is not mirrored.
     fn set_aside(&mut self, given: Given) {
         match given {
@@ -173,7 +204,7 @@ impl Question {
         for object in given {
             let name = title(&object);
             let foreign = |id: &ResourceId| !collection.holds(id);
-            match self.types.given(object) {
+            match self.given(object) {
                 Given::Desired(object) if foreign(object.id()) => {
                     return Err(format!(
                         "{}: {name} does not belong to the collection {collection}",
@@ -396,6 +427,14 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
         manifests::FolderVerdict::Accepted(facts) => facts.clone(),
         manifests::FolderVerdict::Refused(_) => manifests::plan::FolderFacts::default(),
     };
+    let mut diagnostics = diagnostics(&facts);
+    if question.without_managers > 0 {
+        diagnostics.push(format!(
+            "{} object(s) came without managedFields, so a chosen port or address is taken for an allocated one, and \
+             an autoscaler's replicas for a person's; use kubectl get --show-managed-fields",
+            question.without_managers
+        ));
+    }
     Ok(PlanReport {
         folder: FolderReport {
             path: question.policy.folder.to_string(),
@@ -411,7 +450,7 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
         left_out,
         decisions: outcome.decisions.iter().map(decision).collect(),
         counts: outcome.counts(),
-        diagnostics: diagnostics(&facts),
+        diagnostics,
     })
 }
 
