@@ -19,8 +19,8 @@ pub(crate) const FAILED: u8 = 1;
 /// The command line or the environment is wrong.
 pub(crate) const WRONG_INPUT: u8 = 2;
 
-/// How many threads serve everything that waits, at most. What takes long has threads of its own, so that more of these on
-/// a large machine would cost memory and wake each other for nothing.
+/// How many threads serve everything that waits, at most; they get half of the cores. What takes long has threads of its
+/// own, so that more of these would cost memory and wake each other for nothing.
 const WORKERS: usize = 4;
 
 /// How long jobs on threads of their own may take to end after everything else has.
@@ -78,7 +78,7 @@ fn serve(settings: Settings) -> anyhow::Result<()> {
     }
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(cores.min(WORKERS))
+        .worker_threads((cores / 2).clamp(1, WORKERS))
         .enable_all()
         .build()?;
     let ended = runtime.block_on(async {

@@ -9,6 +9,7 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use model::{GitBranchKey, KubeProviderKey, TargetKey};
+use policy::status_floor::FLOOR;
 use tokio_util::sync::CancellationToken;
 
 use crate::place::Place;
@@ -173,16 +174,8 @@ impl Seen {
 /// Says whom a new view of a branch concerns: open windows and queues concern no status.
 fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchView) -> WakesWithin {
     let mut wakes = WakesWithin::new();
-    let branch = |view: &BranchView| {
-        (
-            view.base.clone(),
-            view.publication.clone(),
-            view.pending.is_empty(),
-            view.journal.clone(),
-        )
-    };
-    if before.is_none_or(|before| branch(before) != branch(now)) {
-        wakes.insert(Wake::GitBranch(Place::from(key)), GATHER);
+    if let Some(within) = before.map_or(Some(GATHER), |before| status_due(before, now)) {
+        wakes.insert(Wake::GitBranch(Place::from(key)), within);
     }
     let shared = |view: &BranchView| (view.publication.clone(), view.intake);
     let all = before.is_none_or(|before| shared(before) != shared(now));
@@ -196,6 +189,22 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
         }
     }
     wakes
+}
+
+/// Says how soon the status of a GitBranch has to follow its view, if at all.
+fn status_due(before: &BranchView, now: &BranchView) -> Option<Duration> {
+    if before.publication != now.publication || before.journal != now.journal {
+        return Some(GATHER);
+    }
+    match (&before.base, &now.base) {
+        (before, now) if before == now => None,
+        // The proof before either went out, so that the floor keeps this one back, or waits for a look that takes both.
+        (Some(before), Some(now)) => {
+            let passed = now.proved_at.saturating_sub(before.proved_at);
+            Some(Duration::from_millis(FLOOR.saturating_sub(passed)).max(GATHER))
+        }
+        (None, _) | (_, None) => Some(GATHER),
+    }
 }
 
 fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
@@ -307,6 +316,26 @@ mod tests {
         assert_eq!(within(7, 2), Some(GATHER_COUNTS));
         assert_eq!(within(2, 0), Some(GATHER));
         assert_eq!(within(2, 2), None);
+    }
+
+    #[test]
+    fn a_push_wakes_its_branch_when_the_floor_of_its_status_allows() {
+        let at = |proved_at| BranchView {
+            base: Some(board::BaseView {
+                commit: None,
+                proved_at,
+                proved_by: board::ProvedBy::Push,
+                parent: None,
+            }),
+            ..view(&[])
+        };
+        assert_eq!(status_due(&view(&[]), &at(0)), Some(GATHER));
+        assert_eq!(status_due(&at(0), &at(0)), None);
+        assert_eq!(
+            status_due(&at(0), &at(5_000)),
+            Some(Duration::from_secs(55))
+        );
+        assert_eq!(status_due(&at(0), &at(90_000)), Some(GATHER));
     }
 
     #[test]

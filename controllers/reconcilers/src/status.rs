@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kube::api::{Patch, PatchParams};
+use kube::api::{Patch, PatchParams, Request};
 use kube::{Api, Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -44,10 +44,19 @@ where
         "status": difference,
     });
     let name = object.name_any();
-    match api
-        .patch_status(&name, &PatchParams::default(), &Patch::Merge(patch))
-        .await
-    {
+    let request = Request::new(api.resource_url());
+    let request = request.patch_subresource(
+        "status",
+        &name,
+        &PatchParams::default(),
+        &Patch::Merge(patch),
+    );
+    // The answer is not parsed: the watch brings the same object.
+    let answer = match request {
+        Ok(request) => api.clone().into_client().request_text(request).await,
+        Err(error) => Err(kube::Error::BuildRequest(error)),
+    };
+    match answer {
         Ok(_) => Ok(Outcome::Written),
         Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => {
             Ok(Outcome::Outdated)

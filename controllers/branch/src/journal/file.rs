@@ -524,7 +524,7 @@ impl Journal for FileJournal {
         match self.usable() {
             Ok(_) => return Ok(()),
             Err(error @ JournalError::Vanished { .. }) => {
-                tracing::warn!("{error}; it is written anew")
+                tracing::warn!("{error}; it is written anew");
             }
             Err(_) => {}
         }

@@ -16,6 +16,9 @@ use crate::error::StoreError;
 
 /// A tree of this size is sent as what changed in it; a smaller one costs little anyway.
 const LARGE_TREE: usize = 4 << 10;
+/// So many bytes of a pack are not compressed. They are all that most edits send, in a few packets, and setting a
+/// compressor up costs more than to plan the edit.
+const UNCOMPRESSED: u16 = 8 << 10;
 
 /// New objects, ready to be sent. Cloning shares them.
 #[derive(Clone)]
@@ -77,12 +80,11 @@ impl Pack {
     /// Returns the pack as it is sent.
     pub(crate) fn encode(&self, to: Receiver) -> Result<Vec<u8>, StoreError> {
         let ids: BTreeSet<&ObjectId> = self.objects.iter().map(|(id, _)| id).collect();
-        // One for all of them: to make one costs more than to compress a small object with it.
-        let mut compressor = Compress::new(Compression::DEFAULT);
+        let mut streams = Streams::default();
         let entries = self.objects.iter().map(|(id, object)| {
             // An object of this pack is one that everybody has who reads it.
             let has_base = |base: &ObjectId| to == Receiver::HasBases || ids.contains(base);
-            entry_of(id, object, &mut compressor, has_base).map(|entry| vec![entry])
+            entry_of(id, object, &mut streams, has_base).map(|entry| vec![entry])
         });
         let mut bytes = Vec::new();
         let writer = FromEntriesIter::new(entries, &mut bytes, self.count, Version::V2, self.hash);
@@ -117,7 +119,7 @@ fn as_delta(object: &NewObject) -> Option<&Derivation> {
 fn entry_of(
     id: &ObjectId,
     object: &NewObject,
-    compressor: &mut Compress,
+    streams: &mut Streams,
     has_base: impl Fn(&ObjectId) -> bool,
 ) -> gix::Result<Entry> {
     let (kind, data) = match as_delta(object).filter(|made| has_base(&made.base)) {
@@ -127,13 +129,41 @@ fn entry_of(
         ),
         None => (entry::Kind::Base(object.kind()), object.bytes()),
     };
-    let compressed_data = compressed(&data, compressor)?;
+    let compressed_data = streams.of(&data)?;
     Ok(Entry {
         id: *id,
         kind,
         decompressed_size: data.len(),
         compressed_data,
     })
+}
+
+/// Makes the zlib streams of one pack.
+#[derive(Default)]
+struct Streams {
+    /// How many bytes went uncompressed.
+    stored: u16,
+    /// One for all that follow.
+    compressor: Option<Compress>,
+}
+
+impl Streams {
+    fn of(&mut self, data: &[u8]) -> gix::Result<Vec<u8>> {
+        match u16::try_from(data.len()) {
+            Ok(length) if length <= UNCOMPRESSED - self.stored => {
+                self.stored += length;
+                // The header of RFC 1950, and one final block without compression (RFC 1951, 3.2.4).
+                let head = [0x78, 0x01, 0x01];
+                let lengths = [length, !length].map(u16::to_le_bytes);
+                let checksum = adler2::adler32_slice(data).to_be_bytes();
+                Ok([&head, lengths.as_flattened(), data, &checksum].concat())
+            }
+            Ok(_) | Err(_) => {
+                let new = || Compress::new(Compression::DEFAULT);
+                compressed(data, self.compressor.get_or_insert_with(new))
+            }
+        }
+    }
 }
 
 /// Compresses the data of one object.
@@ -178,7 +208,7 @@ mod tests {
 
     #[test]
     fn data_of_any_length_is_compressed_to_one_whole_stream() {
-        let mut compressor = Compress::new(Compression::DEFAULT);
+        let mut streams = Streams::default();
         // What does not compress: the digits of a generator.
         let mut state = 1_u64;
         let noise: Vec<u8> = std::iter::repeat_with(|| {
@@ -189,8 +219,15 @@ mod tests {
         })
         .take(100_000)
         .collect();
-        for data in [&b""[..], b"x", &[b'x'; 100_000], &noise] {
-            let stream = compressed(data, &mut compressor).unwrap();
+        for data in [
+            &b""[..],
+            b"x",
+            &noise[..8_191],
+            b"y",
+            &[b'x'; 100_000],
+            &noise,
+        ] {
+            let stream = streams.of(data).unwrap();
             let mut again = vec![0; data.len() + 1];
             let (status, read, written) = gix::zlib::Inflate::default()
                 .once(&stream, &mut again)
