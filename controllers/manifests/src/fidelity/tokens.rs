@@ -1,5 +1,7 @@
 //! Substitution tokens in a document, against the live object.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use crate::yaml::{self, FieldPath, Way};
@@ -30,7 +32,7 @@ fn compare<'a>(
 ) {
     match held {
         Value::String(text) => {
-            if has_token(text) && live.and_then(Value::as_str) != Some(text) {
+            if loses_token(text, live.and_then(Value::as_str).unwrap_or_default()) {
                 let field = way.path();
                 found.push(Divergence { field, held, live });
             }
@@ -50,7 +52,7 @@ fn compare<'a>(
             for (key, held) in map {
                 let way = way.key(key);
                 let live = live.and_then(|live| live.get(key));
-                if has_token(key) && live.is_none() {
+                if !tokens(key).is_empty() && live.is_none() {
                     let field = way.path();
                     found.push(Divergence { field, held, live });
                 } else {
@@ -62,13 +64,30 @@ fn compare<'a>(
     }
 }
 
-/// Says whether a text holds `${…}`, without braces in between. `$(…)` is none: Kubernetes expands that itself.
-fn has_token(text: &str) -> bool {
-    text.match_indices("${").any(|(at, _)| {
-        let inside = &text[at + 2..];
-        let end = inside.find(['{', '}']);
-        end.is_some_and(|end| inside[end..].starts_with('}'))
-    })
+/// Says whether a token occurs less often in the live text than in the one that the document holds.
+fn loses_token(held: &str, live: &str) -> bool {
+    let held = tokens(held);
+    if held.is_empty() {
+        return false;
+    }
+    let live = tokens(live);
+    held.iter()
+        .any(|(token, count)| live.get(token).is_none_or(|left| left < count))
+}
+
+/// Counts each `${…}` without braces in between. `$(…)` is none: Kubernetes expands that itself. Dollar signs before
+/// a token are part of it, because an applier makes `${X}` of `$${X}`.
+fn tokens(text: &str) -> BTreeMap<&str, usize> {
+    let mut counts = BTreeMap::new();
+    for (at, _) in text.match_indices("${") {
+        let inside = at + 2;
+        let brace = text[inside..].find(['{', '}']).map(|end| inside + end);
+        if let Some(end) = brace.filter(|end| text[*end..].starts_with('}')) {
+            let start = text[..at].trim_end_matches('$').len();
+            *counts.entry(&text[start..=end]).or_default() += 1;
+        }
+    }
+    counts
 }
 
 #[cfg(test)]
@@ -118,6 +137,21 @@ mod tests {
         for text in ["$(HOME)", "$X", "${", "${a{b}", "$ {x}"] {
             let other = json!({"data": {"a": "other"}});
             assert_eq!(fields(json!({"data": {"a": text}}), other), [""; 0]);
+        }
+    }
+
+    #[test]
+    fn rt_2_the_text_around_a_literal_token_may_change() {
+        for (held, live, diverges) in [
+            ("echo ${HOME}\nsleep 1", "echo ${HOME}\nsleep 2", false),
+            ("${A} ${B}", "${B} ${A} ${A} ${C}", false),
+            ("${A} ${A}", "${A} a", true),
+            ("${A} ${B}", "${A} ${A}", true),
+            ("echo $${HOME}", "echo ${HOME}", true),
+        ] {
+            let of = |text: &str| json!({"a": text, "args": ["-c", text]});
+            let expected: &[&str] = if diverges { &["a", "args[1]"] } else { &[] };
+            assert_eq!(fields(of(held), of(live)), expected, "{held}");
         }
     }
 
