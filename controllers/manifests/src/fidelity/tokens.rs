@@ -15,12 +15,14 @@ pub(crate) struct Divergence<'a> {
     pub(crate) held: &'a Value,
     /// What the live object holds there.
     pub(crate) live: Option<&'a Value>,
+    /// The highest field on the way that the live object lacks, where it holds nothing there.
+    pub(crate) missing: Option<FieldPath>,
 }
 
 /// Returns the tokens of a document that the live object does not hold literally, in the order of the fields.
 pub(crate) fn divergences<'a>(document: &'a Value, live: &'a Value) -> Vec<Divergence<'a>> {
     let mut found = Vec::new();
-    compare(document, Some(live), Way::default(), &mut found);
+    compare(document, Some(live), Way::default(), None, &mut found);
     found
 }
 
@@ -28,13 +30,21 @@ fn compare<'a>(
     held: &'a Value,
     live: Option<&'a Value>,
     way: Way<'_>,
+    missing: Option<Way<'_>>,
     found: &mut Vec<Divergence<'a>>,
 ) {
+    let missing = missing.or(live.is_none().then_some(way));
     match held {
         Value::String(text) => {
             if loses_token(text, live.and_then(Value::as_str).unwrap_or_default()) {
                 let field = way.path();
-                found.push(Divergence { field, held, live });
+                let missing = missing.map(|way| way.path());
+                found.push(Divergence {
+                    field,
+                    held,
+                    live,
+                    missing,
+                });
             }
         }
         Value::Array(items) => {
@@ -45,7 +55,7 @@ fn compare<'a>(
             let counterparts = yaml::counterparts(live, items);
             for (index, (item, counterpart)) in items.iter().zip(counterparts).enumerate() {
                 let live = counterpart.and_then(|at| live.get(at));
-                compare(item, live, way.item(index), found);
+                compare(item, live, way.item(index), missing, found);
             }
         }
         Value::Object(map) => {
@@ -54,9 +64,15 @@ fn compare<'a>(
                 let live = live.and_then(|live| live.get(key));
                 if !tokens(key).is_empty() && live.is_none() {
                     let field = way.path();
-                    found.push(Divergence { field, held, live });
+                    let missing = Some(missing.unwrap_or(way).path());
+                    found.push(Divergence {
+                        field,
+                        held,
+                        live,
+                        missing,
+                    });
                 } else {
-                    compare(held, live, way, found);
+                    compare(held, live, way, missing, found);
                 }
             }
         }

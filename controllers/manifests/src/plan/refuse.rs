@@ -82,16 +82,19 @@ pub(crate) fn token(
 /// What supplies a value of a build holds such a token.
 pub(crate) fn token_at(id: &ResourceId, at: Location, divergence: &Divergence<'_>) -> Refusal {
     let field = &divergence.field;
+    let (live, action) = match divergence.live {
+        Some(_) => (
+            "the live value is another one",
+            "write the value out in Git",
+        ),
+        None => ("the live object has no value there", "take it out in Git"),
+    };
     Refusal {
         code: RefusalCode::RenderDoesNotMatchLive,
         issue: Some(IssueKind::RenderDoesNotMatchLive),
         actor: Actor::Platform,
-        message: format!(
-            "{field} of {id} holds a substitution token, and the live value is another one"
-        ),
-        remedy:
-            "mirror a folder that is applied without substitution, or write the value out in Git"
-                .to_owned(),
+        message: format!("{field} of {id} holds a substitution token, and {live}"),
+        remedy: format!("mirror a folder that is applied without substitution, or {action}"),
         ..edit_refusal(id, at)
     }
 }

@@ -5,8 +5,8 @@ use std::iter::once_with;
 use serde_json::Value;
 
 use super::{Case, other_version};
-use crate::fidelity::{Divergence, divergences};
-use crate::yaml::{self, RepairKind, Step};
+use crate::fidelity::divergences;
+use crate::yaml::{self, FieldPath, RepairKind, Step};
 
 /// A text that a file could have, and what makes the difference.
 pub(super) struct Candidate {
@@ -45,25 +45,44 @@ impl Rewrite<'_> {
         document.map_or_else(String::new, |document| document.path.to_string())
     }
 
-    /// Writes the live values over the tokens that stand for them.
+    /// Writes the live values over the tokens that stand for them, and takes out what the live object lacks.
     fn written_out(&self, text: &str, held: &Value) -> Option<Candidate> {
         let tokens = divergences(held, self.live);
         let mut value = held.clone();
-        // What goes is taken out from the back, so that items before it keep their position.
-        let (stay, go): (Vec<_>, Vec<_>) = tokens.iter().partition(|token| token.live.is_some());
-        for token in stay.iter().chain(go.iter().rev()) {
+        let mut written = Vec::new();
+        for token in tokens.iter().filter(|token| token.live.is_some()) {
             put(&mut value, token.field.steps(), token.live);
+            written.push(&token.field);
         }
-        let line = |token: &Divergence<'_>| self.case.open.line_of(self.index(), &token.field);
-        let mut lines: Vec<u32> = tokens.iter().filter_map(line).collect();
+        let mut missing: Vec<_> = tokens
+            .iter()
+            .filter_map(|token| token.missing.as_ref())
+            .collect();
+        missing.dedup();
+        // What goes is taken out from the back, so that items before it keep their position.
+        for field in missing.iter().rev() {
+            put(&mut value, field.steps(), None);
+        }
+        let actions = [
+            ("write the live value out", written),
+            ("take out what the live object lacks", missing),
+        ];
+        let actions: Vec<String> = actions
+            .iter()
+            .filter(|(_, fields)| !fields.is_empty())
+            .map(|(action, fields)| format!("{action} in {}", self.lines(fields)))
+            .collect();
+        let action = format!("{} of {}", actions.join(" and "), self.path());
+        self.edited(text, &value, action)
+    }
+
+    /// Words the lines in which fields begin.
+    fn lines(&self, fields: &[&FieldPath]) -> String {
+        let line = |field: &&FieldPath| self.case.open.line_of(self.index(), field);
+        let mut lines: Vec<u32> = fields.iter().filter_map(line).collect();
         lines.sort_unstable();
         lines.dedup();
-        let (lines, path) = (counted(&lines), self.path());
-        self.edited(
-            text,
-            &value,
-            format!("write the live value out in {lines} of {path}"),
-        )
+        counted(&lines)
     }
 
     /// Writes the document in the version that the object was read in.

@@ -111,7 +111,9 @@ fn e5_a_token_is_explained_with_both_values_and_the_lines_to_change() {
     );
     assert_eq!(
         told.action,
-        format!("write the live value out in lines {host} and {zone} of live/x.yaml")
+        format!(
+            "write the live value out in line {host} and take out what the live object lacks in line {zone} of live/x.yaml"
+        )
     );
     assert_eq!(
         changed(&told.diff),
@@ -326,4 +328,27 @@ fn e5_only_the_mode_that_explains_does() {
     );
     // Nothing that a log may print holds a value.
     assert!(!format!("{outcome:?}").contains("secret-value"));
+}
+
+#[test]
+fn e5_an_item_with_tokens_that_is_not_live_is_taken_out_whole() {
+    let text = document(
+        "app",
+        "env:\n- name: A\n  value: ${A}\n  other: ${B}\n- name: B\n  value: b\n",
+    );
+    let files = files(&[("live/x.yaml", &text)]);
+    let live = object(json!({
+        "apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": {"name": "app", "namespace": "team-a"}, "env": [{"name": "B", "value": "b"}],
+    }));
+    let told = explained(&files, &live, &policy());
+    let line = line_with(&text, "name: A").unwrap();
+    assert_eq!(
+        told.action,
+        format!("take out what the live object lacks in line {line} of live/x.yaml")
+    );
+    assert_eq!(
+        changed(&told.diff),
+        ["-- name: A", "-  value: ${A}", "-  other: ${B}"]
+    );
 }
