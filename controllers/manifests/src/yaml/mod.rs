@@ -38,6 +38,7 @@ pub use edit::{EditError, edit};
 pub use emit::canonical;
 pub(crate) use event::Style;
 pub use event::SyntaxError;
+pub(crate) use framing::without_empty;
 pub use framing::{append, remove};
 pub(crate) use place::Way;
 pub use place::{FieldPath, Places, Step};

@@ -329,16 +329,13 @@ impl<'a> Fixes<'a> {
         let Ok(readings) = yaml::read(&text) else {
             return Ok(None);
         };
-        let empty: Vec<usize> = (0..readings.len())
-            .filter(|index| readings[*index].is_empty)
-            .collect();
-        let removed = yaml::remove(&text, &empty);
-        match removed {
-            Ok(text) if known + empty.len() == readings.len() => {
+        let empty = readings.iter().filter(|one| one.is_empty).count();
+        match yaml::without_empty(&text) {
+            Some(text) if known + empty == readings.len() => {
                 let action = format!("take the empty documents out of {path}");
                 self.lifts(path, action, Some(text), issues)
             }
-            Ok(_) | Err(_) => Ok(None),
+            Some(_) | None => Ok(None),
         }
     }
 }

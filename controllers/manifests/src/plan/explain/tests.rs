@@ -291,6 +291,7 @@ fn e5_the_issues_of_a_folder_are_explained_one_by_one() {
             "add the line /values\\[1].yaml to live/.gittargetignore",
         ]
     );
+    assert_eq!(changed(&told(&files, &issues[0]).diff), ["----"]);
     let duplicate = told(&files, &issues[1]);
     assert_eq!(duplicate.supplier, "document live/pair.yaml:11");
     // All of them together make the folder writable.
