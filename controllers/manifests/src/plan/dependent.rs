@@ -203,16 +203,14 @@ fn job(shape: &str, field: &str, live: &Map<String, Value>) -> Option<Filled> {
     Some(Filled::Value(value))
 }
 
-/// Always for an image that may change under its name, which `latest` and no tag at all may.
+/// Always for the tag `latest`, even beside a digest, and for an image with neither tag nor digest.
 fn pull_policy(image: Option<&Value>) -> Value {
     let image = image.and_then(Value::as_str).unwrap_or_default();
     let name = image.rsplit('/').next().unwrap_or_default();
-    let tag = match name.split_once('@') {
-        Some(_) => Some("a digest"),
-        None => name.split_once(':').map(|(_, tag)| tag),
-    };
-    match tag {
-        None | Some("latest") if !image.is_empty() => json!("Always"),
+    let (name, digest) = name.split_once('@').unwrap_or((name, ""));
+    match name.split_once(':') {
+        Some((_, "latest")) => json!("Always"),
+        None if digest.is_empty() && !image.is_empty() => json!("Always"),
         _ => json!("IfNotPresent"),
     }
 }
@@ -269,6 +267,7 @@ mod tests {
         for image in [
             "web",
             "web:latest",
+            "web:latest@sha256:00",
             "registry:5000/web",
             "r.example.com/a/web:latest",
         ] {
@@ -278,7 +277,7 @@ mod tests {
             "web:1",
             "registry:5000/web:1",
             "web@sha256:00",
-            "web:latest@sha256:00",
+            "web:1@sha256:00",
             "",
         ] {
             assert_eq!(of(image), "IfNotPresent", "{image}");
