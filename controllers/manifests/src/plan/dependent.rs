@@ -133,6 +133,21 @@ impl Whole {
     }
 }
 
+/// Returns what fills a field that the document writes under its older name.
+pub(super) fn by_older_name(
+    shape: &str,
+    field: &str,
+    held: &Map<String, Value>,
+    live: &Map<String, Value>,
+) -> Option<Filled> {
+    if (shape, field) != ("core.v1.PodSpec", "serviceAccountName")
+        || held.get("serviceAccount")?.as_str()?.is_empty()
+    {
+        return None;
+    }
+    live.get("serviceAccount").cloned().map(Filled::Value)
+}
+
 fn core(shape: &str, field: &str, live: &Map<String, Value>) -> Option<Filled> {
     let value = match (shape, field) {
         ("core.v1.Container" | "core.v1.EphemeralContainer", "imagePullPolicy") => {

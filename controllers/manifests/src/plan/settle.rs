@@ -8,7 +8,7 @@
 use serde_json::{Map, Value};
 
 use super::defaults::{Shape, Slot, Spelling};
-use super::dependent::{Filled, Whole};
+use super::dependent::{Filled, Whole, by_older_name};
 use super::equivalent::{means, spelt_alike};
 use crate::yaml;
 
@@ -64,8 +64,15 @@ impl<'a> Place<'a> {
     }
 
     /// Returns what fills a field that depends on others.
-    fn depends(self, key: &str, live: &Map<String, Value>) -> Option<Filled> {
-        self.whole.fills(&self.shape?.name, key, live)
+    fn depends(
+        self,
+        key: &str,
+        held: Option<&Map<String, Value>>,
+        live: &Map<String, Value>,
+    ) -> Option<Filled> {
+        let shape = &self.shape?.name;
+        held.and_then(|held| by_older_name(shape, key, held, live))
+            .or_else(|| self.whole.fills(shape, key, live))
     }
 
     /// Says whether the server puts exactly this where nothing is given.
@@ -209,7 +216,7 @@ fn take_out(held: Option<&Map<String, Value>>, map: &mut Map<String, Value>, pla
     for (key, live) in map.iter() {
         let own = held.and_then(|held| held.get(key));
         let is_new_choice = held.is_none() && CHOICES.contains(&key.as_str());
-        let depends = place.depends(key, map);
+        let depends = place.depends(key, held, map);
         let left = match (own, depends) {
             (own, Some(Filled::Kept)) => own.cloned(),
             (own, Some(Filled::Entries(entries))) => without_entries(live, own, &entries),

@@ -16,6 +16,14 @@ use super::settle::{Place, counterparts, settle};
 use crate::folder::Document;
 use crate::yaml;
 
+/// Finalizers that Kubernetes itself puts beside those of a person.
+const CLUSTER_FINALIZERS: [&str; 4] = [
+    "kubernetes.io/pvc-protection",
+    "kubernetes.io/pv-protection",
+    "kubernetes.io/vac-protection",
+    "service.kubernetes.io/load-balancer-cleanup",
+];
+
 /// Returns the value that the document should have. Its `apiVersion` is the document's own.
 pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defaults) -> Value {
     let mut value = Value::Object(desired.value());
@@ -105,7 +113,20 @@ fn put(value: &mut Value, path: &[&str], new: Value) {
 /// Puts a withheld field into the wanted value where the document holds it.
 fn compare_withheld(document: &Value, value: &mut Value, field: &WithheldField, root: Place<'_>) {
     let path: Vec<&str> = field.path.iter().map(String::as_str).collect();
-    put_withheld(document, value, &path, &field.value, root);
+    let mut live = field.value.clone();
+    if let (["metadata", "finalizers"], Value::Array(names)) = (path.as_slice(), &mut live) {
+        let held = document["metadata"]["finalizers"].as_array();
+        names.retain(|name| {
+            let is_added = name
+                .as_str()
+                .is_some_and(|name| CLUSTER_FINALIZERS.contains(&name));
+            !is_added || held.is_some_and(|held| held.contains(name))
+        });
+        if names.is_empty() {
+            return;
+        }
+    }
+    put_withheld(document, value, &path, &live, root);
 }
 
 fn put_withheld(

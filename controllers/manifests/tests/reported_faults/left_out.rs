@@ -447,3 +447,50 @@ fn b061_documents_of_derived_objects_stay_and_the_root_ca_goes() {
     };
     assert_eq!(*decision(&bed.apply(&[event])), Decision::NoChange);
 }
+
+fn claim(metadata: &str, spec: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata:\n  name: data\n  namespace: demo\n{metadata}spec:\n  volumeMode: Block\n{spec}"
+    )
+}
+
+#[test]
+fn d20_a_finalizer_of_the_cluster_is_not_added_to_those_of_a_person() {
+    let with = |names: &str| claim(&format!("  finalizers: [{names}]\n"), "");
+    let both = with("a.b/c, kubernetes.io/pvc-protection");
+    assert_eq!(Bed::new().with("apps/x.yaml", &both).mirror(&both), [""; 0]);
+    let mut bed = Bed::new().with("apps/x.yaml", &with("a.b/c"));
+    assert_eq!(bed.mirror(&both), [""; 0]);
+    bed.mirror(&with("a.b/c, kubernetes.io/pvc-protection, a.b/d"));
+    assert_eq!(bed.text("apps/x.yaml"), with("a.b/c, a.b/d"));
+    bed.mirror(&with("kubernetes.io/pvc-protection"));
+    assert_eq!(bed.text("apps/x.yaml"), claim("", ""));
+}
+
+#[test]
+fn d27_a_storage_class_that_nobody_chose_is_not_added() {
+    let owns = |field: &str| {
+        format!(
+            "  managedFields: [{{manager: m, fieldsV1: {{'f:spec': {{'f:{field}': {{}}}}}}}}]\n"
+        )
+    };
+    for (managed, added) in [
+        (owns("volumeMode"), 0),
+        (owns("storageClassName"), 1),
+        (String::new(), 1),
+    ] {
+        let mut bed = Bed::new().with("apps/x.yaml", &claim("", ""));
+        let lines = bed.mirror(&claim(&managed, "  storageClassName: standard\n"));
+        assert_eq!(lines.len(), added, "{managed}");
+    }
+}
+
+#[test]
+fn d27_a_service_account_stays_under_its_older_name() {
+    let held = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d, namespace: demo}\nspec:\n  template:\n    spec:\n      serviceAccount: one\n";
+    let live = format!("{held}      serviceAccountName: one\n");
+    let mut bed = Bed::new().with("apps/x.yaml", held);
+    assert_eq!(bed.mirror(&live), [""; 0]);
+    bed.mirror(&live.replace("one", "two"));
+    assert_eq!(bed.text("apps/x.yaml"), held.replace("one", "two"));
+}

@@ -16,18 +16,24 @@ pub(super) fn find(
     value: &Map<String, Value>,
 ) -> Vec<FilledField> {
     let mut filled = Vec::new();
-    if served.type_id.group.is_empty() && served.kind == "Service" {
-        for field in ADDRESS_FAMILIES {
-            let present = value
-                .get("spec")
-                .is_some_and(|spec| spec.get(field).is_some());
-            let path = [Step::Field("spec"), Step::Field(field)];
-            if present && owners(metadata, &path).is_empty() {
-                filled.push(FilledField {
-                    path: vec!["spec".to_owned(), field.to_owned()],
-                    by: Filler::ApiServer,
-                });
-            }
+    let managers = metadata.get("managedFields").and_then(Value::as_array);
+    let is_managed = managers.is_some_and(|managers| !managers.is_empty());
+    let fields: &[&str] = match (&*served.type_id.group, served.kind.as_str()) {
+        ("", "Service") => &ADDRESS_FAMILIES,
+        // Admission puts the default class in. People often choose one, so it takes managed fields to tell.
+        ("", "PersistentVolumeClaim") if is_managed => &["storageClassName"],
+        _ => &[],
+    };
+    for &field in fields {
+        let present = value
+            .get("spec")
+            .is_some_and(|spec| spec.get(field).is_some());
+        let path = [Step::Field("spec"), Step::Field(field)];
+        if present && owners(metadata, &path).is_empty() {
+            filled.push(FilledField {
+                path: vec!["spec".to_owned(), field.to_owned()],
+                by: Filler::ApiServer,
+            });
         }
     }
     for (path, manager) in scaled(metadata) {
