@@ -32,8 +32,8 @@ pub use name::{
     ObjectName, RuleKey, TargetKey, Uid,
 };
 pub use object::{
-    ApplierOwner, DesiredObject, FilledField, Filler, LeftOut, LiveObject, ObjectDigest,
-    WithheldField,
+    ApplierOwner, DesiredObject, FilledField, Filler, LAST_APPLIED_ANNOTATIONS, LeftOut,
+    LiveObject, ObjectDigest, WithheldField,
 };
 pub use path::{FolderPath, InvalidPath, RepoPath};
 pub use refusal::{Actor, IssueKind, Location, Refusal, RefusalCode, RefusalScope};

@@ -368,3 +368,25 @@ fn b089_a_kind_that_is_no_longer_listed_is_not_decrypted() {
     let outcome = bed.apply(&[removal]);
     assert!(matches!(decision(&outcome), Decision::Removed { .. }));
 }
+
+/// Returns the Secret `login` with more lines of metadata, and its values.
+fn login_with(metadata: &str, values: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: Secret\ntype: Opaque\nmetadata:\n  name: login\n  namespace: demo\n{metadata}{values}\n"
+    )
+}
+
+#[test]
+fn d22_what_other_tools_last_applied_is_not_written() {
+    for name in [
+        "kapp.k14s.io/original",
+        "kapp.k14s.io/original-diff",
+        "objectset.rio.cattle.io/applied",
+        "banzaicloud.com/last-applied",
+    ] {
+        let mut bed = Bed::new().sealed_for(&NewIdentity::generate());
+        let copy = format!("  annotations: {{{name}: hunter2}}\n");
+        bed.mirror(&login_with(&copy, "data: {p: YQ==}"));
+        assert!(!bed.text(LOGIN).contains("hunter2"), "{name}");
+    }
+}

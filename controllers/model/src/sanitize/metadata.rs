@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::object::WithheldField;
+use crate::object::{LAST_APPLIED_ANNOTATIONS, WithheldField};
 
 /// Metadata that only the server writes. A document that holds one of these keeps it untouched.
 pub const SERVER_OWNED_METADATA: &[&str] = &[
@@ -65,6 +65,7 @@ pub fn is_bookkeeping_label(key: &str) -> bool {
 /// Says whether an annotation is a controller's bookkeeping, so it never reaches Git.
 pub fn is_bookkeeping_annotation(key: &str) -> bool {
     ANNOTATION_KEYS.contains(&key)
+        || LAST_APPLIED_ANNOTATIONS.contains(&key)
         || ANNOTATION_PREFIXES
             .iter()
             .any(|prefix| key.starts_with(prefix))
