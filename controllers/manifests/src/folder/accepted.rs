@@ -12,9 +12,9 @@ use crate::kustomize::{Graph, Render, Rendered, file_in};
 use crate::plan::FolderFacts;
 
 impl<'a> AcceptedFolder<'a> {
-    /// Says whether a file holds a sensitive object in plain text.
-    pub(crate) fn holds_plain_secret(&self, path: &RepoPath) -> bool {
-        self.0.holds_plain_secret(path)
+    /// Says whether a file holds a sensitive object or an encrypted document.
+    pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
+        self.0.holds_secret(path)
     }
 
     /// Returns the document of an object, where it has one in the folder.

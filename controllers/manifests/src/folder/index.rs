@@ -428,12 +428,12 @@ impl Folder {
         &self.facts
     }
 
-    /// Says whether a file holds a sensitive object in plain text.
-    pub(crate) fn holds_plain_secret(&self, path: &RepoPath) -> bool {
+    /// Says whether a file holds a sensitive object or an encrypted document.
+    pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
         let file = self.scanned.get(path);
         file.is_some_and(|file| {
             let mut documents = file.documents.iter();
-            documents.any(|document| !document.encrypted && self.joining.is_sensitive(document))
+            documents.any(|document| document.encrypted || self.joining.is_sensitive(document))
         })
     }
 

@@ -273,7 +273,7 @@ impl<'a, 's> Planner<'a, 's> {
         contents.extend(self.write_files(work, wishes)?);
         let edits = contents.into_iter().map(|(path, content)| {
             let is_plain = !matches!(content, FileContent::Sealed(_));
-            let held_secret = is_plain && self.folder.holds_plain_secret(&path);
+            let held_secret = is_plain && self.folder.holds_secret(&path);
             FileEdit {
                 path,
                 content,

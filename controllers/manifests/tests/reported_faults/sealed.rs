@@ -390,3 +390,15 @@ fn d22_what_other_tools_last_applied_is_not_written() {
         assert!(!bed.text(LOGIN).contains("hunter2"), "{name}");
     }
 }
+
+#[test]
+fn d22_a_sealed_file_that_goes_is_not_shown() {
+    let mut bed = Bed::new().sealed_for(&NewIdentity::generate());
+    bed.mirror(&login());
+    let id = id("", "secrets", "login");
+    let outcome = bed.plan(&[Intent::Remove { id }], Mode::Preview);
+    assert_eq!(
+        outcome.diff(bed.files.tree()).unwrap(),
+        format!("--- a/{LOGIN}\n+++ /dev/null\nContent with a secret differs\n")
+    );
+}

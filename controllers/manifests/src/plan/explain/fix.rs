@@ -70,7 +70,7 @@ impl<'a> Fixes<'a> {
             change: Change::File(FileEdit {
                 path: path.clone(),
                 content,
-                held_secret: self.ground.folder.holds_plain_secret(path),
+                held_secret: self.ground.folder.holds_secret(path),
             }),
         }
     }
