@@ -31,6 +31,7 @@ mod readers;
 mod refuse;
 mod seal;
 mod sealed;
+mod sensitive;
 mod settle;
 mod structure;
 #[cfg(test)]

@@ -146,7 +146,11 @@ impl<'a, 's> Planner<'a, 's> {
                 Some(document) if document.encrypted => {
                     self.match_sealed(id, document, object).map(Some)
                 }
-                Some(_) | None => Ok(self.place(id, object)),
+                Some(plain) => {
+                    let refused = self.refuse_template(id, plain, object)?;
+                    Ok(refused.or_else(|| self.place(id, object)))
+                }
+                None => Ok(self.place(id, object)),
             };
         }
         if !folder.made(id).is_empty() {

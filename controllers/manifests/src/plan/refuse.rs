@@ -81,13 +81,23 @@ pub(crate) fn token(
 
 /// What supplies a value of a build holds such a token.
 pub(crate) fn token_at(id: &ResourceId, at: Location, divergence: &Divergence<'_>) -> Refusal {
-    let field = &divergence.field;
-    let (live, action) = match divergence.live {
-        Some(_) => (
+    token_in(id, at, &divergence.field, divergence.live.is_some())
+}
+
+/// A field holds such a token. No value is named, so it may be a secret one.
+pub(crate) fn token_in(
+    id: &ResourceId,
+    at: Location,
+    field: &FieldPath,
+    has_live_value: bool,
+) -> Refusal {
+    let (live, action) = if has_live_value {
+        (
             "the live value is another one",
             "write the value out in Git",
-        ),
-        None => ("the live object has no value there", "take it out in Git"),
+        )
+    } else {
+        ("the live object has no value there", "take it out in Git")
     };
     Refusal {
         code: RefusalCode::RenderDoesNotMatchLive,

@@ -7,8 +7,6 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use model::{DesiredObject, Millis, RepoPath, ResourceId};
 use sealing::{
     ConfigError, Creation, FingerprintKey, Identities, Layout, OpenError, RandomSource, Recipient,
@@ -18,7 +16,8 @@ use serde_json::{Map, Value};
 
 use super::defaults::Defaults;
 use super::outcome::SealReason;
-use super::wanted::{wanted, without_namespace};
+use super::sensitive::{self, Token};
+use super::wanted::without_namespace;
 use crate::yaml;
 
 /// For whom a target's sensitive objects are encrypted, and what opens them again.
@@ -48,6 +47,8 @@ pub(super) enum Sealed {
     Unchanged,
     /// These bytes, for this reason.
     New(SealedBytes, SealReason),
+    /// Nothing, because this token would be written over.
+    Diverged(Token),
 }
 
 /// Why an object is not sealed.
@@ -61,7 +62,11 @@ pub(super) struct Unsealed {
 /// A sealed document and how its target writes it.
 pub(super) struct Held<'a> {
     pub(super) text: &'a str,
+    /// What the text says without a key.
+    pub(super) value: &'a Value,
     pub(super) has_namespace: bool,
+    /// Whether the namespace goes when the document is written for another reason (D54).
+    pub(super) loses_namespace: bool,
     pub(super) defaults: &'a Defaults,
 }
 
@@ -121,47 +126,66 @@ impl Sealing<'_> {
             // A merge by hand: sealing it again would hide that somebody has to decide.
             return Err(OpenError::MacMismatch.into());
         }
-        let plain = spelled(Value::Object(object.value()), held);
+        let closed = sensitive::wanted_closed(held.value, object, held.defaults);
+        let closed = spelled(closed, held.has_namespace);
         let key = self.encryption.fingerprint_key.as_ref();
-        let standing = key.map(|key| document.standing(id, &plain, key));
+        let standing = key.map(|key| document.standing(id, &closed, key));
         if standing == Some(Standing::Unchanged) {
             return Ok(Sealed::Unchanged);
         }
         let open = match document.open(&self.encryption.identities) {
-            Ok(open) => open,
-            Err(OpenError::NoIdentity) => {
-                let reason = match standing {
-                    Some(Standing::Changed) => SealReason::Changed,
-                    Some(Standing::Unchanged | Standing::Unknown) | None => SealReason::Unproven,
-                };
-                let sealed = self.sealer().rewrite(id, &document, &plain)?;
-                return Ok(Sealed::New(sealed, reason));
-            }
+            Ok(open) => Some(open),
+            Err(OpenError::NoIdentity) => None,
             Err(error) => return Err(error.into()),
         };
-        let before = Value::Object(open.plaintext().expose().clone());
-        let version = object.served().api_version();
-        let is_other = before["apiVersion"].as_str() != Some(&*version);
-        let mut after = wanted(&before, object, held.defaults);
-        keep_string_data(&before, &mut after);
-        let after = spelled(after, held);
-        match self.sealer().change(id, &open, &after)? {
-            Some(_) if is_other => Err(Unsealed {
-                message: format!(
-                    "its document has another version than {version}, in which it was read"
-                ),
-                remedy: "write the document in the version that the cluster prefers",
-                config: None,
-            }),
-            Some(sealed) => Ok(Sealed::New(sealed, SealReason::Changed)),
-            None => Ok(Sealed::Unchanged),
+        let (before, after) = match &open {
+            Some(open) => {
+                let before = Value::Object(open.plaintext().expose().clone());
+                let after = sensitive::wanted_open(&before, object, held.defaults);
+                let after = Value::Object(spelled(after, held.has_namespace));
+                if yaml::same(&before, &after) {
+                    return Ok(Sealed::Unchanged);
+                }
+                (before, after)
+            }
+            None => (held.value.clone(), Value::Object(closed)),
+        };
+        if let Some(token) = sensitive::lost_token(&before, &after) {
+            return Ok(Sealed::Diverged(token));
         }
+        check_version(&before, object)?;
+        let after = spelled(after, !held.loses_namespace);
+        if let Some(open) = open {
+            let sealed = self.sealer().change(id, &open, &after)?;
+            return Ok(sealed.map_or(Sealed::Unchanged, |new| {
+                Sealed::New(new, SealReason::Changed)
+            }));
+        }
+        let reason = match standing {
+            Some(Standing::Changed) => SealReason::Changed,
+            Some(Standing::Unchanged | Standing::Unknown) | None => SealReason::Unproven,
+        };
+        let sealed = self.sealer().rewrite(id, &document, &after)?;
+        Ok(Sealed::New(sealed, reason))
     }
 }
 
-/// Leaves the namespace out where the document leaves it out.
-fn spelled(value: Value, held: &Held<'_>) -> Map<String, Value> {
-    let value = if held.has_namespace {
+/// Refuses to write an object into a document of another version (D58).
+fn check_version(document: &Value, object: &DesiredObject) -> Result<(), Unsealed> {
+    let version = object.served().api_version();
+    if document["apiVersion"].as_str() == Some(&*version) {
+        return Ok(());
+    }
+    Err(Unsealed {
+        message: format!("its document has another version than {version}, in which it was read"),
+        remedy: "write the document in the version that the cluster prefers",
+        config: None,
+    })
+}
+
+/// Returns the fields of an object, with its namespace or without.
+fn spelled(value: Value, has_namespace: bool) -> Map<String, Value> {
+    let value = if has_namespace {
         value
     } else {
         without_namespace(value)
@@ -170,42 +194,6 @@ fn spelled(value: Value, held: &Held<'_>) -> Map<String, Value> {
         Value::Object(map) => map,
         _ => Map::new(),
     }
-}
-
-/// Keeps under `stringData` what a person wrote there, where what the server holds under `data` is text.
-fn keep_string_data(before: &Value, after: &mut Value) {
-    let Some(texts) = before.get("stringData").and_then(Value::as_object) else {
-        return;
-    };
-    let mut kept = Map::new();
-    for key in texts.keys() {
-        let live = after.get("data").and_then(|data| data.get(key));
-        let bytes = live.and_then(|live| BASE64_STANDARD.decode(live.as_str()?).ok());
-        if let Some(text) = bytes.and_then(|bytes| String::from_utf8(bytes).ok()) {
-            kept.insert(key.clone(), Value::String(text));
-        }
-    }
-    if kept.is_empty() {
-        return;
-    }
-    if let Some(data) = after.get_mut("data").and_then(Value::as_object_mut) {
-        // The document may hold the key in both places; then the text is what counts.
-        let both = before.get("data");
-        data.retain(|key, _| {
-            !kept.contains_key(key) || both.is_some_and(|data| data.get(key).is_some())
-        });
-        for (key, value) in data.iter_mut() {
-            if let (true, Some(held)) =
-                (kept.contains_key(key), both.and_then(|data| data.get(key)))
-            {
-                *value = held.clone();
-            }
-        }
-        if data.is_empty() && both.is_none() {
-            drop(after.as_object_mut().and_then(|map| map.remove("data")));
-        }
-    }
-    after["stringData"] = Value::Object(kept);
 }
 
 /// Returns where a configuration of SOPS for the file may stand, the nearest first.

@@ -8,6 +8,8 @@ use super::outcome::{Decision, FileContent, FileEdit, SealReason, SealedObject};
 use super::planner::{Planner, is_refused};
 use super::refuse;
 use super::seal::{self, Held, Sealed};
+use super::sensitive::{self, Token};
+use super::texts::OpenFile;
 use crate::folder::{Document, Made};
 use crate::yaml;
 
@@ -25,12 +27,14 @@ impl Planner<'_, '_> {
         };
         let held = Held {
             text,
-            has_namespace: document.has_namespace()
-                && self.policy.serialize_namespace != Some(false),
+            value: open.values.get(document.index).unwrap_or(&Value::Null),
+            has_namespace: document.has_namespace(),
+            loses_namespace: self.policy.serialize_namespace == Some(false),
             defaults: &self.policy.defaults,
         };
         match sealing.update(object, &held) {
             Ok(Sealed::Unchanged) => Ok(Decision::NoChange),
+            Ok(Sealed::Diverged(token)) => Ok(diverged(id, document, &open, &token)),
             Ok(Sealed::New(bytes, reason)) => {
                 self.reasons.push(SealedObject {
                     id: id.clone(),
@@ -50,6 +54,20 @@ impl Planner<'_, '_> {
                 )))
             }
         }
+    }
+
+    /// Refuses a sensitive object whose plain document is a template, which a sealed file must not replace (D56).
+    pub(super) fn refuse_template(
+        &mut self,
+        id: &ResourceId,
+        document: &Document,
+        object: &DesiredObject,
+    ) -> Result<Option<Decision>, ReadError> {
+        let open = self.texts.open(&document.path)?;
+        let held = open.values.get(document.index).unwrap_or(&Value::Null);
+        let wanted = sensitive::wanted_open(held, object, &self.policy.defaults);
+        let token = sensitive::lost_token(held, &wanted);
+        Ok(token.map(|token| diverged(id, document, &open, &token)))
     }
 
     /// Compares a sensitive object with the document that a base outside of the folder has of it. What nothing at hand
@@ -83,14 +101,16 @@ impl Planner<'_, '_> {
         let value = open.values.first().unwrap_or(&Value::Null);
         let held = Held {
             text,
+            value,
             has_namespace: value.pointer("/metadata/namespace").is_some(),
+            loses_namespace: false,
             defaults: &self.policy.defaults,
         };
         Ok(match sealing.update(object, &held) {
             Ok(Sealed::New(_, SealReason::Unproven) | Sealed::Unchanged) | Err(_) => {
                 Decision::NoChange
             }
-            Ok(Sealed::New(..)) => refused(&path),
+            Ok(Sealed::New(..) | Sealed::Diverged(_)) => refused(&path),
         })
     }
 
@@ -100,8 +120,13 @@ impl Planner<'_, '_> {
         path: &RepoPath,
         addition: &Addition,
     ) -> Result<Option<Refusal>, ReadError> {
-        let (object, value) = (&addition.object, addition.value());
+        let (object, mut value) = (&addition.object, addition.value());
         let id = object.id();
+        if let Some(plain) = self.folder.find(id) {
+            let open = self.texts.open(&plain.path)?;
+            let held = open.values.get(plain.index).unwrap_or(&Value::Null);
+            sensitive::inherit_metadata(&mut value, held, object, &self.policy.defaults);
+        }
         let mut config = None;
         for at in seal::config_paths(path) {
             if self.tree.files.get(&at).is_some() {
@@ -183,4 +208,14 @@ impl Planner<'_, '_> {
             held_secret: false,
         }))
     }
+}
+
+/// Refuses an object for a token of its document.
+fn diverged(id: &ResourceId, document: &Document, open: &OpenFile, token: &Token) -> Decision {
+    let at = Location {
+        path: document.path.clone(),
+        line: open.line_of(document.index, &token.field),
+        field: Some(token.field.to_string()),
+    };
+    Decision::refused(refuse::token_in(id, at, &token.field, token.has_live_value))
 }

@@ -3,6 +3,7 @@
 use manifests::{Decision, FileContent, Intent, Mode, Placement, PruneMode};
 use model::{IssueKind, RefusalCode, RefusalScope, Sensitivity};
 use sealing::{Identities, NewIdentity, SealedDocument};
+use serde_json::Value;
 
 use crate::support::{Bed, changed_lines, decision, encryption, id, path_of};
 
@@ -401,4 +402,130 @@ fn d22_a_sealed_file_that_goes_is_not_shown() {
         outcome.diff(bed.files.tree()).unwrap(),
         format!("--- a/{LOGIN}\n+++ /dev/null\nContent with a secret differs\n")
     );
+}
+
+const OWN_METADATA: &str =
+    "  finalizers: [a.b/c]\n  labels: {kustomize.toolkit.fluxcd.io/prune: disabled}\n";
+
+fn without_private_key(mut bed: Bed) -> Bed {
+    bed.encryption.as_mut().unwrap().identities = std::sync::Arc::default();
+    bed
+}
+
+fn opened(bed: &Bed, key: &NewIdentity) -> Value {
+    let document = SealedDocument::read(bed.text(LOGIN)).unwrap();
+    let open = document.open(&key.identities()).unwrap();
+    Value::Object(open.plaintext().expose().clone())
+}
+
+fn value_of(text: &str) -> Value {
+    manifests::yaml::values(text).unwrap().remove(0)
+}
+
+#[test]
+fn d56_a_token_of_a_secret_is_not_written_over_and_no_value_is_told() {
+    let template = login_with(
+        "  labels: {env: '${ENV}'}\n",
+        "stringData: {p: '${HIDDEN}'}",
+    );
+    let mut sealed = Bed::new().sealed_for(&NewIdentity::generate());
+    let plain = sealed.clone().with("apps/x.yaml", &template);
+    sealed.mirror(&template);
+    let live = |env: &str, p: &str| {
+        login_with(
+            &format!("  labels: {{env: '{env}'}}\n"),
+            &format!("data: {{p: {p}}}"),
+        )
+    };
+    for (mut bed, env, field) in [
+        (plain, "${ENV}", "stringData.p"),
+        (sealed.clone(), "${ENV}", "stringData.p"),
+        (sealed.clone(), "prod", "metadata.labels.env"),
+        (without_private_key(sealed), "prod", "metadata.labels.env"),
+    ] {
+        let refusal = bed.refused(&live(env, PLAIN[1]));
+        assert_eq!(refusal.code, RefusalCode::RenderDoesNotMatchLive);
+        assert_eq!(refusal.at.unwrap().field.as_deref(), Some(field));
+        let intent = bed.upsert(&live(env, PLAIN[1]));
+        let told = format!("{:?}", bed.plan(&[intent], Mode::Explain));
+        assert!(told.contains("expected: Withheld, live: Withheld") && told.contains("fix: None"));
+        assert!(!told.contains("HIDDEN") && !PLAIN.iter().any(|plain| told.contains(plain)));
+        // With both tokens literally live, the object lands.
+        bed.mirror(&live("${ENV}", "JHtISURERU59IQ=="));
+    }
+}
+
+#[test]
+fn b084_without_a_private_key_a_file_keeps_its_form_and_its_metadata() {
+    let key = NewIdentity::generate();
+    let mut bed = without_private_key(Bed::new().sealed_for(&key));
+    bed.mirror(&login_with("", "stringData: {p: a}"));
+    assert_eq!(bed.mirror(&login_with("", "data: {p: YQ==}")), [""; 0]);
+    let text = bed
+        .text(LOGIN)
+        .replace("^(data|stringData)$", "^stringData$");
+    bed.put(
+        LOGIN,
+        &text.replace("metadata:\n", &format!("metadata:\n{OWN_METADATA}")),
+    );
+    bed.mirror(&login_with(OWN_METADATA, "data: {p: Yg==, q: Yw==}"));
+    assert_eq!(
+        opened(&bed, &key),
+        value_of(&login_with(OWN_METADATA, "stringData: {p: b, q: c}"))
+    );
+}
+
+#[test]
+fn b084_without_a_private_key_no_ciphertext_is_taken_for_a_value() {
+    let key = NewIdentity::generate();
+    let mut bed = without_private_key(Bed::new().sealed_for(&key));
+    let label = "  labels: {data: x}\n";
+    bed.mirror(&login_with(
+        label,
+        "stringData: {p: a}\ndata: {p: Yg==, q: Yg==}",
+    ));
+    bed.mirror(&login_with(label, "data: {p: Yw==, q: Yg==}"));
+    assert_eq!(
+        opened(&bed, &key),
+        value_of(&login_with(label, "stringData: {p: c}\ndata: {q: Yg==}"))
+    );
+}
+
+#[test]
+fn se_7_a_replaced_secret_keeps_its_metadata_but_not_the_copy_of_its_values() {
+    let key = NewIdentity::generate();
+    let copy = "  annotations: {kubectl.kubernetes.io/last-applied-configuration: hunter2}\n";
+    let plain = login_with(&format!("{OWN_METADATA}{copy}"), "data: {p: YQ==}");
+    let bed = Bed::new().sealed_for(&key).with("apps/x.yaml", &plain);
+    for mut bed in [bed.clone(), without_private_key(bed)] {
+        bed.mirror(&plain);
+        assert_eq!(opened(&bed, &key), value_of(&plain.replace(copy, "")));
+    }
+}
+
+#[test]
+fn d58_a_sealed_document_keeps_its_version() {
+    let mut bed = Bed::with_sensitive(&LISTED).sealed_for(&NewIdentity::generate());
+    bed.mirror(&tenant_secret("v1alpha1", PLAIN[1]));
+    for mut bed in [bed.clone(), without_private_key(bed)] {
+        assert_eq!(bed.mirror(&tenant_secret("v1", PLAIN[1])), [""; 0]);
+        let refusal = bed.refused(&tenant_secret("v1", PLAIN[2]));
+        assert!(refusal.message.contains("version"), "{refusal}");
+    }
+}
+
+#[test]
+fn d54_a_sealed_document_loses_its_namespace_only_with_another_change() {
+    let root = "namespace: demo\nresources:\n- demo/secrets/login.sops.yaml\n";
+    let mut bed = Bed::new().sealed_for(&NewIdentity::generate());
+    bed.mirror(&login());
+    bed.put("apps/kustomization.yaml", root);
+    bed.policy.serialize_namespace = Some(false);
+    let closed = without_private_key(bed.clone());
+    bed.encryption.as_mut().unwrap().fingerprint_key = None;
+    for mut bed in [bed, closed] {
+        assert_eq!(bed.mirror(&login()), [""; 0]);
+        bed.mirror(&secret("login", &[("password", PLAIN[2])]));
+        assert!(!bed.text(LOGIN).contains("namespace:"));
+    }
 }

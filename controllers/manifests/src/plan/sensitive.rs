@@ -1,0 +1,146 @@
+//! What the document of a sensitive object should say, as far as it can be read.
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use model::{DesiredObject, LAST_APPLIED_ANNOTATIONS};
+use serde_json::{Map, Value};
+
+use super::defaults::Defaults;
+use super::wanted::wanted;
+use crate::fidelity::divergences;
+use crate::yaml::FieldPath;
+
+/// Where a token stands that the live object does not hold. It has no value, so that none can be told.
+pub(super) struct Token {
+    pub(super) field: FieldPath,
+    pub(super) has_live_value: bool,
+}
+
+/// Returns the value that a document should have whose plaintext is known.
+pub(super) fn wanted_open(held: &Value, object: &DesiredObject, defaults: &Defaults) -> Value {
+    let mut value = wanted(held, object, defaults);
+    keep_string_data(held, &mut value);
+    value
+}
+
+/// Returns the value that a sealed document should have which no key opens: the content of the object, under the
+/// version and metadata and in the form that the document shows. No ciphertext gets into it.
+pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Defaults) -> Value {
+    let mut clear = wanted(&clear_part(held).unwrap_or_default(), object, defaults);
+    let mut value = object.value();
+    value.retain(|key, _| held.get(key).is_some() || clear.get(key).is_some());
+    for key in ["apiVersion", "metadata"] {
+        value.insert(key.to_owned(), clear[key].take());
+    }
+    // A value under `data` that one under `stringData` overrides cannot be read, and so cannot be kept.
+    let mut form = held.clone();
+    if let Some(Value::Object(data)) = form.get_mut("data") {
+        data.clear();
+    }
+    let mut value = Value::Object(value);
+    keep_string_data(&form, &mut value);
+    value
+}
+
+/// Gives a new sealed document the metadata of the plain one that it replaces (D20). The namespace is a matter of the
+/// new place, and a copy of what was last applied would be the secret in plain text.
+pub(super) fn inherit_metadata(
+    value: &mut Map<String, Value>,
+    plain: &Value,
+    object: &DesiredObject,
+    defaults: &Defaults,
+) {
+    let Value::Object(mut kept) = wanted(plain, object, defaults)["metadata"].take() else {
+        return;
+    };
+    kept.remove("namespace");
+    if let Some(Value::Object(annotations)) = kept.get_mut("annotations") {
+        annotations.retain(|key, _| !LAST_APPLIED_ANNOTATIONS.contains(&key.as_str()));
+        if annotations.is_empty() {
+            kept.remove("annotations");
+        }
+    }
+    if let Some(Value::Object(metadata)) = value.get_mut("metadata") {
+        metadata.extend(kept);
+    }
+}
+
+/// Returns the first token that writing the wanted value would lose (RT-1). One in the namespace does not count: a
+/// build overwrote it, or this would not be the object's document (RT-2).
+pub(super) fn lost_token(held: &Value, wanted: &Value) -> Option<Token> {
+    let namespace = FieldPath::of_keys(&["metadata", "namespace"]);
+    let found = divergences(held, wanted)
+        .into_iter()
+        .find(|one| one.field != namespace)?;
+    Some(Token {
+        field: found.field,
+        has_live_value: found.live.is_some(),
+    })
+}
+
+/// Returns what is not encrypted of a value. A list is clear as a whole or not at all.
+fn clear_part(value: &Value) -> Option<Value> {
+    match value {
+        Value::String(text) if text.starts_with("ENC[AES256_GCM,") => None,
+        Value::Array(items) => {
+            let is_clear = |item| clear_part(item).as_ref() == Some(item);
+            items.iter().all(is_clear).then(|| value.clone())
+        }
+        Value::Object(map) => {
+            let clear: Map<String, Value> = map
+                .iter()
+                .filter_map(|(key, value)| Some((key.clone(), clear_part(value)?)))
+                .collect();
+            (map.is_empty() || !clear.is_empty()).then_some(Value::Object(clear))
+        }
+        _ => Some(value.clone()),
+    }
+}
+
+/// Keeps under `stringData` what a person wrote there, where what the server holds under `data` is text. In a
+/// document without `data` new texts go there too, since its rule may encrypt nothing else.
+fn keep_string_data(before: &Value, after: &mut Value) {
+    let Some(texts) = before.get("stringData").and_then(Value::as_object) else {
+        return;
+    };
+    if after["stringData"]
+        .as_object()
+        .is_some_and(|live| !live.is_empty())
+    {
+        // In this type it is a field like any other.
+        return;
+    }
+    let mut kept = Map::new();
+    let live = after["data"].as_object().into_iter().flatten();
+    for (key, live) in
+        live.filter(|(key, _)| texts.contains_key(*key) || before.get("data").is_none())
+    {
+        let bytes = live
+            .as_str()
+            .and_then(|live| BASE64_STANDARD.decode(live).ok());
+        if let Some(text) = bytes.and_then(|bytes| String::from_utf8(bytes).ok()) {
+            kept.insert(key.clone(), Value::String(text));
+        }
+    }
+    if kept.is_empty() {
+        return;
+    }
+    if let Some(data) = after.get_mut("data").and_then(Value::as_object_mut) {
+        // The document may hold the key in both places; then the text is what counts.
+        let both = before.get("data");
+        data.retain(|key, _| {
+            !kept.contains_key(key) || both.is_some_and(|data| data.get(key).is_some())
+        });
+        for (key, value) in data.iter_mut() {
+            if let (true, Some(held)) =
+                (kept.contains_key(key), both.and_then(|data| data.get(key)))
+            {
+                *value = held.clone();
+            }
+        }
+        if data.is_empty() && both.is_none() {
+            drop(after.as_object_mut().and_then(|map| map.remove("data")));
+        }
+    }
+    after["stringData"] = Value::Object(kept);
+}
