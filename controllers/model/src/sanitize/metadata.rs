@@ -35,7 +35,6 @@ const ANNOTATION_PREFIXES: &[&str] = &[
     "kubectl.kubernetes.io/",
     "control-plane.alpha.kubernetes.io/",
     "deployment.kubernetes.io/",
-    "autoscaling.alpha.kubernetes.io/",
     "applyset.kubernetes.io/",
     "pv.kubernetes.io/",
     "meta.helm.sh/",
@@ -49,6 +48,9 @@ const ANNOTATION_KEYS: &[&str] = &[
     "reconcile.fluxcd.io/requestedAt",
     "argocd.argoproj.io/tracking-id",
     "argocd.argoproj.io/installation-id",
+    // The status of an autoscaler in `autoscaling/v1`. `metrics` and `behavior` beside them are its spec.
+    "autoscaling.alpha.kubernetes.io/conditions",
+    "autoscaling.alpha.kubernetes.io/current-metrics",
     "kcp.io/cluster",
     "batch.kubernetes.io/job-tracking",
     "deprecated.daemonset.template.generation",

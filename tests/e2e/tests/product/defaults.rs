@@ -162,5 +162,15 @@ fn d58_a_document_of_another_version_keeps_it_and_each_edit_has_its_own_state() 
         stage.repository.git(&["show", &file]).unwrap() + "\n"
     });
     assert_eq!(shown.collect::<Vec<_>>(), states);
+
+    // What the old version has no field for is an annotation there.
+    let slower = r#"{"spec":{"behavior":{"scaleDown":{"stabilizationWindowSeconds":777}}}}"#;
+    stage
+        .admin
+        .run(&["patch", "hpa/web", "-n", TEAM, "-p", slower])
+        .unwrap();
+    stage
+        .wait_file("web.yaml", |text| text.contains("777"))
+        .unwrap();
     stage.stop_operator().unwrap();
 }
