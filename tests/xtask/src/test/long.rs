@@ -168,11 +168,14 @@ fn seconds_since_1970() -> Result<u64> {
 /// run elsewhere.
 pub(super) fn licences() -> Result<()> {
     let tools = root().join("target/tools");
-    succeed(
-        cargo()
-            .args(["install", "cargo-deny", "--locked", "--root"])
-            .arg(&tools),
-    )?;
+    let asked = cargo().args(["deny", "--version"]).output();
+    if !asked.is_ok_and(|asked| asked.status.success()) {
+        succeed(
+            cargo()
+                .args(["install", "cargo-deny", "--locked", "--root"])
+                .arg(&tools),
+        )?;
+    }
     let mut path =
         std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect::<Vec<_>>();
     path.insert(0, tools.join("bin"));

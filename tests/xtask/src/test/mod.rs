@@ -20,6 +20,9 @@ use self::tally::Tally;
 use crate::generate;
 use crate::repository::cargo;
 
+/// How much the stages that only compute give way to the others, as `nice` counts.
+const NICENESS: i32 = 10;
+
 /// Run every check and every test, with all set-up.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
@@ -56,6 +59,22 @@ fn run_stages(arguments: &Arguments, report: &mut Report) {
         });
         report.stage("clippy", |_| succeed(&mut clippy()));
     }
+    if !arguments.long || arguments.filter.is_some() {
+        return ordinary_stages(arguments, report);
+    }
+    // Tests of the running product mostly wait, so what only computes takes the time that they leave.
+    thread::scope(|scope| {
+        let computing = scope.spawn(computing_stages);
+        ordinary_stages(arguments, report);
+        waiting_stages(report);
+        match computing.join() {
+            Ok(computed) => report.add(computed),
+            Err(panic) => std::panic::resume_unwind(panic),
+        }
+    });
+}
+
+fn ordinary_stages(arguments: &Arguments, report: &mut Report) {
     report.stage("tests", |tally| run_tests(arguments, tally));
     if arguments.filter.is_none() {
         report.stage("docs", |_| succeed(&mut docs()));
@@ -66,19 +85,29 @@ fn run_stages(arguments: &Arguments, report: &mut Report) {
             )),
         });
     }
-    if arguments.long && arguments.filter.is_none() {
-        report.stage("properties", long::properties);
-        report.stage("rows", long::rows);
-        report.stage("kustomize", long::kustomize);
-        report.stage("fuzz", long::fuzz);
-        report.stage("kills", long::kills);
-        report.stage("wire", long::wire);
-        report.stage("contention", long::contention);
-        report.stage("fleet", long::fleet);
-        report.stage("journal", long::journal);
-        report.stage("soak", long::soak);
-        report.stage("licences", |_| long::licences());
+}
+
+fn waiting_stages(report: &mut Report) {
+    report.stage("kills", long::kills);
+    report.stage("wire", long::wire);
+    report.stage("contention", long::contention);
+    report.stage("fleet", long::fleet);
+    report.stage("journal", long::journal);
+    report.stage("soak", long::soak);
+}
+
+fn computing_stages() -> Report {
+    // On Linux this holds for the one thread and for what it starts.
+    if let Err(error) = rustix::process::nice(NICENESS) {
+        eprintln!("warning: the long stages run at the usual priority: {error}");
     }
+    let mut report = Report::default();
+    report.stage("properties", long::properties);
+    report.stage("rows", long::rows);
+    report.stage("kustomize", long::kustomize);
+    report.stage("fuzz", long::fuzz);
+    report.stage("licences", |_| long::licences());
+    report
 }
 
 /// Builds the Rust and the Go programs side by side: the linker and the network leave room.
@@ -179,6 +208,13 @@ impl Report {
         let succeeded = self.tally.failed == failed_before;
         self.stages.push((name, started.elapsed(), succeeded));
         succeeded
+    }
+
+    fn add(&mut self, other: Self) {
+        self.stages.extend(other.stages);
+        self.tally.passed += other.tally.passed;
+        self.tally.failed += other.tally.failed;
+        self.tally.ignored += other.tally.ignored;
     }
 
     fn print(&self) {
