@@ -21,6 +21,7 @@ mod defaults;
 mod edit;
 mod fleet;
 mod gitea;
+mod guides;
 mod hosts;
 mod journal;
 mod kills;

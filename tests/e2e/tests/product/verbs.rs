@@ -192,6 +192,19 @@ spec:
     - {apiGroups: [example.com], resources: [gadgets]}
 "#;
 
+/// Applied from a file that is not in Git, as nothing in the clear should be.
+const SECRET: &str = r#"# Whom the shop logs in as.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: login
+  namespace: team-a
+  labels: {mirrored: "true"}
+stringData:
+  user: shop
+  password: one # changed each quarter
+"#;
+
 /// A cluster whose objects were applied from files that are in Git, with everything mirrored.
 struct Shop {
     stage: Stage,
@@ -376,12 +389,7 @@ fn what_people_do_with_everything_else_shows_only_what_they_changed() {
     let spec = json!({"encryption": {"secretRef": {"name": "age"}, "age": age}});
     let patch = json!({"spec": spec}).to_string();
     shop.kubectl(&["patch", "gittarget", "demo", "--type=merge", "-p", &patch]);
-    let secret = json!({
-        "apiVersion": "v1", "kind": "Secret",
-        "metadata": {"name": "login", "namespace": TEAM, "labels": {"mirrored": "true"}},
-        "stringData": {"user": "shop", "password": "one"},
-    });
-    shop.stage.admin.apply(&secret.to_string()).unwrap();
+    shop.stage.admin.apply(SECRET).unwrap();
     let sealed = next_change(&shop.stage, shop.commits);
     shop.commits += 1;
     assert!(

@@ -252,6 +252,11 @@ impl SshServer {
             .iter()
             .map(|key| format!("{}\n", key.public()))
             .collect();
+        self.authorize_lines(&lines)
+    }
+
+    /// Lets in exactly the keys of these lines from now on.
+    pub fn authorize_lines(&self, lines: &str) -> Result<()> {
         replace_file(&self.folder.join("authorized_keys"), lines.as_bytes())
     }
 
