@@ -21,6 +21,10 @@ use crate::conversation::{Conversation, Protocol, Service, Transport};
 use crate::error::RemoteError;
 use crate::store::{Store, object_id};
 
+/// The most bytes of history that are fetched to find a commit in it. More than catching up may take, because there is no
+/// cheaper way to the answer.
+const SEARCHED_BYTES: u64 = 256 << 20;
+
 /// How much of the history of a commit is asked for.
 #[derive(Debug, Clone, Copy)]
 enum Extent {
@@ -97,7 +101,7 @@ fn receive(
     let (timeout, mut room) = match extent {
         Extent::Alone => (limits.first_fetch_timeout, u64::MAX),
         Extent::Since(_) => (limits.call_timeout, limits.max_history_bytes),
-        Extent::Depth(_) => (limits.first_fetch_timeout, limits.max_history_bytes),
+        Extent::Depth(_) => (limits.first_fetch_timeout, SEARCHED_BYTES),
     };
     let conversation = transport.begin(Service::UploadPack, Protocol::Two, timeout)?;
     let failure = conversation.failure().clone();

@@ -42,7 +42,7 @@ pub trait Remote: Send {
     ) -> Result<(), RemoteError>;
 
     /// Brings the history of `tip`, which the store has, to `depth` generations. Brings nothing where that is more than
-    /// [`max_history_bytes`](crate::Limits::max_history_bytes).
+    /// 256 MiB.
     ///
     /// # Errors
     /// Fails as [`fetch`](Self::fetch) does.

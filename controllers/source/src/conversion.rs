@@ -1,6 +1,7 @@
 //! One state of one object in another version of its type. Converting is the API server's business (D58).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use kube::api::{ListParams, VersionMatch};
 use model::sanitize::sanitize;
@@ -10,6 +11,9 @@ use crate::connection::Connection;
 use crate::fault::{Fault, FaultKind};
 use crate::settings::Settings;
 use crate::watch::connection::KubeCollection;
+
+/// How long a conversion may take. Every target of a branch waits meanwhile.
+const PATIENCE: Duration = Duration::from_secs(10);
 
 impl Connection {
     /// Reads the state of an object that a watch delivered once more, in another version. `None` where the server has no
@@ -31,44 +35,53 @@ impl Connection {
         {
             return Ok(None);
         }
-        let served = Arc::new(ServedType {
-            version: version.to_owned(),
-            ..ServedType::clone(object.served())
-        });
-        let api = KubeCollection::new(self.0.clone(), &around(object.id()), &served, settings);
-        match tokio::time::timeout(settings.answer_limit, read(&api, object, served)).await {
+        let read = self.convert(object, version, settings);
+        match tokio::time::timeout(PATIENCE, read).await {
             Ok(Err(fault)) if fault.kind == FaultKind::NotServed => Ok(None),
             Ok(read) => read.map_err(|fault| fault.message),
             Err(_) => Err("the API server did not answer in time".to_owned()),
         }
     }
-}
 
-/// Lists the one name, because only a list can be asked for an earlier state.
-async fn read(
-    api: &KubeCollection,
-    object: &DesiredObject,
-    served: Arc<ServedType>,
-) -> Result<Option<DesiredObject>, Fault> {
-    let now = ListParams::default().fields(&format!("metadata.name={}", object.id().name));
-    let then = now
-        .clone()
-        .at(object.resource_version())
-        .matching(VersionMatch::Exact);
-    let mut page = match api.list_with(&then).await {
-        Err(fault) if fault.kind == FaultKind::Expired => api.list_with(&now).await?,
-        page => page?,
-    };
-    let read = page
-        .objects
-        .pop()
-        .and_then(|value| sanitize(&LiveObject { served, value }).ok());
-    Ok(read.filter(|read| {
-        // A status that was written since moves the resourceVersion and leaves the generation.
-        let is_same = read.resource_version() == object.resource_version()
-            || (object.generation() > 0 && read.generation() == object.generation());
-        read.uid() == object.uid() && is_same
-    }))
+    async fn convert(
+        &self,
+        object: &DesiredObject,
+        version: &str,
+        settings: &Settings,
+    ) -> Result<Option<DesiredObject>, Fault> {
+        // A list of the one name, because only a list can be asked for an earlier state.
+        let read = async |version: &str, at: Option<&str>| {
+            let served = Arc::new(ServedType {
+                version: version.to_owned(),
+                ..ServedType::clone(object.served())
+            });
+            let mut asked =
+                ListParams::default().fields(&format!("metadata.name={}", object.id().name));
+            if let Some(at) = at {
+                asked = asked.at(at).matching(VersionMatch::Exact);
+            }
+            let api = KubeCollection::new(self.0.clone(), &around(object.id()), &served, settings);
+            let value = api.list_with(&asked).await?.objects.pop();
+            Ok::<_, Fault>(value.and_then(|value| sanitize(&LiveObject { served, value }).ok()))
+        };
+        let converted = match read(version, Some(object.resource_version())).await {
+            Err(fault) if fault.kind == FaultKind::Expired => read(version, None).await?,
+            converted => converted?,
+        };
+        let Some(converted) = converted else {
+            return Ok(None);
+        };
+        if converted.resource_version() == object.resource_version() {
+            return Ok(Some(converted));
+        }
+        // The present state serves where only what is not mirrored was written since, such as a status.
+        let present = read(&object.served().version, None).await?;
+        let is_same = present.is_some_and(|present| {
+            present.resource_version() == converted.resource_version()
+                && present.digest() == object.digest()
+        });
+        Ok(is_same.then_some(converted))
+    }
 }
 
 /// Returns the smallest collection that holds an object.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use board::{ProvedBy, PublicationFault};
-use model::{CommitId, TargetKey};
+use model::{CommitId, TargetKey, TypeId};
 use repository::{Advertisement, HistoryEnd, SigningKey};
 
 use super::fault::{from_remote, from_store, store_is_closed};
@@ -30,8 +30,8 @@ pub(super) struct Cycle<'a> {
     pub pending: Vec<Arc<PendingWrite>>,
     /// Whether the remote was asked in this cycle.
     pub looked: bool,
-    /// The targets whose cluster did not answer in this cycle, and is not waited for again.
-    pub silent: BTreeSet<TargetKey>,
+    /// The types that the cluster of a target failed to convert in this cycle; they are not waited for again.
+    pub silent: BTreeSet<(TargetKey, TypeId)>,
     /// To which depth the history of the tip was asked for.
     depth: NonZeroU32,
     /// What its commits are signed with, once the first one asked.

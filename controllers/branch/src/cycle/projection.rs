@@ -240,14 +240,15 @@ impl Cycle<'_> {
         let folder = self.shop.folders.known(&policy.folder);
         let mut converted = Vec::new();
         for (object, version) in in_other_versions(folder, intents, &outcome) {
-            if self.silent.contains(target) {
-                break;
+            let asked = (target.clone(), object.id().type_id.clone());
+            if self.silent.contains(&asked) {
+                continue;
             }
             match self.shop.catalogs.read_as(target, &object, &version) {
                 Ok(read) => converted.extend(read.map(|read| Intent::Upsert(Arc::new(read)))),
                 Err(why) => {
                     tracing::warn!(%target, object = %object.id(), version, "cannot read the version of a document: {why}");
-                    self.silent.insert(target.clone());
+                    self.silent.insert(asked);
                 }
             }
         }
