@@ -275,15 +275,19 @@ impl Folder {
         changes: Vec<FileChange>,
         prepared: &mut Prepared,
     ) -> Result<(), ReadError> {
+        if self.claims.is_empty() {
+            self.claims.reserve(changes.len());
+        }
         for FileChange { path, entry } in changes {
-            let Some(below) = self.path.strip(&path).map(str::to_owned) else {
+            let prepared = prepared.take(&path);
+            let Some(below) = self.path.strip(&path) else {
                 continue;
             };
             self.remove(&path);
-            if let Some(entry) = entry.filter(|_| !self.is_hidden(&below)) {
-                let file = match prepared.take(&path) {
+            if let Some(entry) = entry.filter(|_| !self.is_hidden(below)) {
+                let file = match prepared {
                     Some(file) => file,
-                    None => read_file(&self.path, &path, &below, &entry, tree.contents)?,
+                    None => read_file(&self.path, &path, below, &entry, tree.contents)?,
                 };
                 self.insert(path, file);
             }

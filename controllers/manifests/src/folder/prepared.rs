@@ -1,14 +1,14 @@
 //! Files that were scanned before their folder is put together, so that a caller can use several threads.
 
-use std::collections::HashMap;
+use std::collections::VecDeque;
 
 use model::{Content, Contents, FileChange, FileEntry, FolderPath, ReadError, RepoPath};
 
 use super::scan::{Read, ScannedFile, needs_content, scan};
 
-/// Files of one folder that are scanned already.
+/// Files of one folder that are scanned already, in the order in which the folder goes through them.
 #[derive(Debug, Default)]
-pub struct Prepared(HashMap<RepoPath, ScannedFile>);
+pub struct Prepared(VecDeque<(RepoPath, ScannedFile)>);
 
 impl Prepared {
     /// Scans some files of a folder. One that cannot be read is left out: it may be one that ignore rules hide.
@@ -21,13 +21,16 @@ impl Prepared {
         Self(scanned.collect())
     }
 
-    /// Adds the files that somebody else scanned.
+    /// Adds the files that follow, which somebody else scanned.
     pub fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 
+    /// Takes the next file, if it is that one.
     pub(super) fn take(&mut self, path: &RepoPath) -> Option<ScannedFile> {
-        self.0.remove(path)
+        self.0
+            .pop_front_if(|(next, _)| next == path)
+            .map(|(_, file)| file)
     }
 }
 

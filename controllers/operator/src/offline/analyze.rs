@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
@@ -22,12 +23,19 @@ use super::{Problem, Verdict, print};
 pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
     check_folder(&arguments.folder)?;
     read_standard_input_once([("--crds", &arguments.crds[..])])?;
-    let types = Types::read(&arguments.crds, &arguments.sensitive)?;
+    let (types, disk) = thread::scope(|scope| {
+        let disk = scope.spawn(|| Disk::read(&arguments.folder));
+        (
+            Types::read(&arguments.crds, &arguments.sensitive),
+            disk.join(),
+        )
+    });
+    let types = types?;
     let joining = Joining {
         catalog: types.catalog().into(),
         namespace: None,
     };
-    let disk = Disk::read(&arguments.folder)?;
+    let disk = disk.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
     let root = FolderPath::root();
     let prepared = scan(&disk, &root);
     let whole = Folder::read_prepared(disk.tree(), root, &joining, prepared).map_err(unread)?;
@@ -51,6 +59,8 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
             .collect(),
         folders,
     };
+    // The process ends with this command, which is faster than to take ten thousand documents apart.
+    std::mem::forget((whole, disk));
     answer(&report, arguments.output)?;
     Ok(if report.folder.accepted {
         Verdict::Fine
@@ -66,23 +76,26 @@ fn scan(disk: &Disk, folder: &FolderPath) -> Prepared {
     // Small pieces, so that nobody waits for one who got the large files.
     let pieces = files.chunks(64).collect::<Vec<_>>();
     let next = AtomicUsize::new(0);
-    let mut scanned = Prepared::default();
+    let scanned: Vec<OnceLock<Prepared>> = pieces.iter().map(|_| OnceLock::new()).collect();
     thread::scope(|scope| {
         let work = || {
-            let mut scanned = Prepared::default();
-            while let Some(piece) = pieces.get(next.fetch_add(1, Ordering::Relaxed)) {
-                scanned.extend(Prepared::scan(folder, piece, disk));
+            let taken = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+            for at in taken.take_while(|at| *at < pieces.len()) {
+                scanned[at].get_or_init(|| Prepared::scan(folder, pieces[at], disk));
             }
-            scanned
         };
         let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
-        scanned.extend(work());
+        work();
         // What a thread that panicked left undone is read again, one by one.
         for other in others {
-            scanned.extend(other.join().unwrap_or_default());
+            drop(other.join());
         }
     });
-    scanned
+    let mut all = Prepared::default();
+    for piece in scanned.into_iter().filter_map(OnceLock::into_inner) {
+        all.extend(piece);
+    }
+    all
 }
 
 fn judge(folder: &Folder) -> FolderReport {

@@ -4,7 +4,7 @@
 //! another one is not looked into, and `.git` is left out.
 
 use std::ffi::OsStr;
-use std::fs::{self, DirEntry, File, Metadata};
+use std::fs::{self, DirEntry, File, FileType};
 use std::io::{self, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
@@ -117,10 +117,10 @@ impl Listing {
             return Ok(None);
         }
         let name = path.file_name().into();
-        let metadata = entry.metadata().with_context(|| cannot_read(&place))?;
-        let node = if metadata.is_file() || metadata.is_symlink() {
-            Node::Entry(self.entry(&place, &metadata))
-        } else if !metadata.is_dir() {
+        let kind = entry.file_type().with_context(|| cannot_read(&place))?;
+        let node = if kind.is_file() || kind.is_symlink() {
+            Node::Entry(self.entry(&place, kind))
+        } else if !kind.is_dir() {
             let rule = "it must be a file, a link or a folder";
             note_unusable(&place, file_name.as_bytes(), rule, depth, unusable)?;
             return Ok(None);
@@ -136,15 +136,16 @@ impl Listing {
         Ok(Some((name, node)))
     }
 
-    fn entry(&mut self, place: &Path, metadata: &Metadata) -> FileEntry {
-        if !metadata.is_file() {
+    fn entry(&mut self, place: &Path, kind: FileType) -> FileEntry {
+        if !kind.is_file() {
             return FileEntry::Symlink;
         }
         let number = self.paths.len() as u64;
         self.paths.push(place.to_owned());
         FileEntry::Regular {
             content: ContentId::new(&number.to_be_bytes()),
-            executable: is_executable(metadata),
+            // Not asked of every file: no plan depends on it, and a file that is written keeps its permissions.
+            executable: false,
         }
     }
 }
@@ -217,11 +218,6 @@ fn note_unusable(
 /// Turns a content that could not be read into a failure that names the file.
 pub(super) fn unread(error: ReadError) -> anyhow::Error {
     anyhow::Error::msg(format!("cannot read {}", error.source))
-}
-
-fn is_executable(metadata: &Metadata) -> bool {
-    use std::os::unix::fs::PermissionsExt as _;
-    metadata.permissions().mode() & 0o100 != 0
 }
 
 fn cannot_read(place: &Path) -> String {
