@@ -324,7 +324,11 @@ impl Reader<'_> {
             Kind::Scalar { style, text, .. } => {
                 let is_text =
                     style != Style::Plain || key.tagged || resolve(&text) == Meaning::Text;
-                if is_text && text != "<<" {
+                if text == "<<" {
+                    let message =
+                        "kustomize drops a key \"<<\" even in quotes: give it another name";
+                    Err(self.error(at, message))
+                } else if is_text {
                     Ok(text)
                 } else {
                     Err(self.error(at, format!("the key {text:?} is no text: put it in quotes")))

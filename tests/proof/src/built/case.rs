@@ -159,9 +159,8 @@ impl Case {
     pub fn becomes(&mut self, was: &Value, is: Value, promise: Promise, dice: &mut Dice) {
         let intent = Intent::Upsert(live(&is, dice));
         let was = was.clone();
-        // Kustomize drops blank lines from the end of a file, and with them those of a block that stands there.
         let promise = match promise {
-            Promise::Lands(supplier) if ends_blank(&is) => Promise::Open(supplier),
+            Promise::Lands(supplier) if may_be_dropped(&is) => Promise::Open(supplier),
             promise => promise,
         };
         self.happens(Deed::Becomes { was, is }, promise, intent);
@@ -226,12 +225,12 @@ impl Supplier {
     }
 }
 
-/// Says whether a text ends in blank lines.
-fn ends_blank(value: &Value) -> bool {
+/// Says whether kustomize may drop a part of a value: the blank lines of a block at the end of a file, or a key `<<`.
+fn may_be_dropped(value: &Value) -> bool {
     match value {
         Value::String(text) => text.ends_with("\n\n"),
-        Value::Array(items) => items.iter().any(ends_blank),
-        Value::Object(fields) => fields.values().any(ends_blank),
+        Value::Array(items) => items.iter().any(may_be_dropped),
+        Value::Object(fields) => fields.contains_key("<<") || fields.values().any(may_be_dropped),
         _ => false,
     }
 }

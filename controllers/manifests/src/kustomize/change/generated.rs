@@ -34,7 +34,10 @@ impl Route<'_, '_> {
             ([Step::Key(data), Step::Key(key)], Difference::Added(value)) if data == "data" => {
                 self.new_key(way, key, value)
             }
-            ([Step::Key(data)], Difference::Removed(node)) if data == "data" => {
+            // A generator without keys writes no `data`, so an empty one is somebody else's.
+            ([Step::Key(data)], Difference::Removed(node))
+                if data == "data" && node.fields().is_some_and(|keys| !keys.is_empty()) =>
+            {
                 for (key, node) in node.fields().into_iter().flatten() {
                     self.value(&[way, &[Step::Key(key.clone())]].concat(), node, None)?;
                 }

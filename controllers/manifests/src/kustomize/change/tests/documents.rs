@@ -236,3 +236,11 @@ fn d22_an_encrypted_document_gets_no_plain_value() {
     assert_eq!(told(&changed), ["web: plaintext-sensitive app/d.yaml:1"]);
     assert!(!format!("{changed:?}").contains("cGxhaW4="));
 }
+
+#[test]
+fn ed_2_a_key_that_kustomize_drops_is_refused_by_name() {
+    let changed = changed(&own(""), &[("web", "/spec/<<", json!("x"))]);
+    assert!(changed.files.is_empty());
+    let message = &changed.refused[0].1.message;
+    assert!(message.contains("drops a key \"<<\""), "{message}");
+}

@@ -178,3 +178,13 @@ fn cg_13_what_an_input_cannot_say_is_refused() {
         );
     }
 }
+
+#[test]
+fn ro_3_the_empty_data_of_a_patch_cannot_go() {
+    let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {}\n";
+    let files = generator("patches: [{path: p.yaml}]\n", &[("app/p.yaml", patch)]);
+    assert_eq!(
+        refusals(&files, &[("web", "/data", Value::Null)]),
+        ["web: kustomize-render-refused app/p.yaml:4"]
+    );
+}
