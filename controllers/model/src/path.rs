@@ -151,16 +151,20 @@ fn check(value: &str) -> Result<(), &'static str> {
         if part.is_empty() || part == "." || part == ".." {
             return Err("it must have no empty, '.' or '..' part");
         }
-        let plain: String = part
-            .chars()
-            .filter(|c| !IGNORED_BY_HFS.contains(c))
-            .collect();
-        let plain = plain.trim_end_matches(['.', ' ']).to_ascii_lowercase();
-        if plain == ".git" || plain == "git~1" {
+        if spells_git(part) {
             return Err("no part may be a spelling of '.git'");
         }
     }
     Ok(())
+}
+
+/// Says whether some file system takes a name for `.git`.
+fn spells_git(name: &str) -> bool {
+    [".git", "git~1"].into_iter().any(|spelling| {
+        let seen = name.chars().filter(|c| !IGNORED_BY_HFS.contains(c));
+        let mut seen = seen.map(|c| c.to_ascii_lowercase());
+        spelling.chars().all(|c| seen.next() == Some(c)) && seen.all(|c| c == '.' || c == ' ')
+    })
 }
 
 impl TryFrom<String> for RepoPath {

@@ -3,16 +3,15 @@
 //! [`Files`] shares every folder that two commits have in common, so that taking the next commit costs what
 //! changed and not what there is. Content is not held: whoever needs the bytes of a file asks [`Contents`].
 
+mod memory;
 mod nodes;
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use sha2::{Digest, Sha256};
-
 use crate::path::{FolderPath, RepoPath};
+pub use memory::FilesInMemory;
 pub use nodes::{Named, Nodes};
 
 /// The hash that a store knows an object by. Equal ids mean equal content.
@@ -148,14 +147,6 @@ pub struct FileTree<'a> {
     pub files: &'a Files,
     /// Where their content is.
     pub contents: &'a dyn Contents,
-}
-
-/// A set of files with their content, held in memory.
-#[derive(Debug, Clone, Default)]
-pub struct FilesInMemory {
-    /// The entries.
-    pub files: Files,
-    contents: BTreeMap<ContentId, Arc<[u8]>>,
 }
 
 impl ContentId {
@@ -391,54 +382,7 @@ fn joined(prefix: &str, name: &str) -> String {
     if prefix.is_empty() {
         name.to_owned()
     } else {
-        format!("{prefix}/{name}")
-    }
-}
-
-impl FilesInMemory {
-    /// Returns the files as a tree to read from.
-    pub fn tree(&self) -> FileTree<'_> {
-        FileTree {
-            files: &self.files,
-            contents: self,
-        }
-    }
-
-    /// Puts a regular file.
-    pub fn put(&mut self, path: &RepoPath, bytes: impl Into<Arc<[u8]>>) {
-        self.put_file(path, bytes, false);
-    }
-
-    /// Puts a regular file, executable or not.
-    pub fn put_file(&mut self, path: &RepoPath, bytes: impl Into<Arc<[u8]>>, executable: bool) {
-        let bytes = bytes.into();
-        let content = ContentId::new(&Sha256::digest(&bytes));
-        self.contents.insert(content, bytes);
-        self.put_entry(
-            path,
-            FileEntry::Regular {
-                content,
-                executable,
-            },
-        );
-    }
-
-    /// Puts an entry without content.
-    pub fn put_entry(&mut self, path: &RepoPath, entry: FileEntry) {
-        self.files.put(path, entry);
-    }
-
-    /// Takes an entry away, and every folder that becomes empty.
-    pub fn remove(&mut self, path: &RepoPath) {
-        self.files.remove(path);
-    }
-
-    /// Returns the bytes of a regular file.
-    pub fn bytes(&self, path: &RepoPath) -> Option<&Arc<[u8]>> {
-        match self.files.get(path)? {
-            FileEntry::Regular { content, .. } => self.contents.get(content),
-            FileEntry::Symlink | FileEntry::Submodule => None,
-        }
+        [prefix, "/", name].concat()
     }
 }
 
@@ -495,18 +439,6 @@ impl PartialEq for FilesInMemory {
     /// Compares the entries; equal entries have equal content.
     fn eq(&self, other: &Self) -> bool {
         self.files == other.files
-    }
-}
-
-impl Contents for FilesInMemory {
-    fn read(&self, id: &ContentId) -> Result<Content, ReadError> {
-        match self.contents.get(id) {
-            Some(bytes) => Ok(Content::Bytes(Arc::clone(bytes))),
-            None => Err(ReadError {
-                id: *id,
-                source: "it was never put there".into(),
-            }),
-        }
     }
 }
 
