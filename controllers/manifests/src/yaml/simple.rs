@@ -19,7 +19,9 @@ const LONGEST_KEY: usize = 256;
 /// Reads every document of a text, with the lines of some fields, or nothing at all.
 pub(crate) fn read(text: &str, fields: &[&[&str]]) -> Option<Vec<Reading>> {
     let is_simple = |byte: u8| byte == b'\n' || (b' '..=b'~').contains(&byte);
-    if !text.ends_with('\n') || !text.bytes().all(is_simple) {
+    // Without an early end many bytes are compared at once.
+    let is_all_simple = text.bytes().fold(true, |all, byte| all & is_simple(byte));
+    if !text.ends_with('\n') || !is_all_simple {
         return None;
     }
     let mut reader = Reader {
@@ -82,7 +84,8 @@ impl<'a> Line<'a> {
 
     /// Splits the line into a key that stands for its own text, and what stands behind its colon.
     fn entry(&self) -> Option<(&'a str, &'a str)> {
-        let in_key = |byte: &u8| byte.is_ascii_alphanumeric() || b"_./-".contains(byte);
+        let in_key =
+            |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'/' | b'-');
         let bytes = self.content.as_bytes();
         let length = bytes.iter().take_while(|byte| in_key(byte)).count();
         let (key, rest) = self.content.split_at(length);
@@ -131,7 +134,7 @@ struct Reader<'a> {
     text: &'a str,
     at: usize,
     number: u32,
-    /// The rest of a line behind the dash of an item.
+    /// The line that was looked at and not taken yet, or the rest of one behind the dash of an item.
     held: Option<Line<'a>>,
 }
 
@@ -165,7 +168,8 @@ impl<'a> Reader<'a> {
             if (is_mark("---") && !line.is_marker()) || is_mark("...") || is_mark("%") {
                 return None;
             }
-            return Some(Some(line));
+            self.held = Some(line);
+            return Some(self.held);
         }
     }
 
@@ -343,8 +347,13 @@ fn is_absent(rest: &str) -> bool {
 
 /// Returns the text before its comment.
 fn without_comment(text: &str) -> &str {
-    let text = text.find(" #").map_or(text, |at| &text[..at]);
+    let text = find_pair(text, *b" #").map_or(text, |at| &text[..at]);
     text.trim_end_matches(' ')
+}
+
+/// Finds two bytes. `str::find` takes longer to prepare than a line takes to search.
+fn find_pair(text: &str, pair: [u8; 2]) -> Option<usize> {
+    text.as_bytes().windows(2).position(|two| two == pair)
 }
 
 fn plain(text: &str) -> Option<Value> {
@@ -355,7 +364,11 @@ fn plain(text: &str) -> Option<Value> {
         return None;
     }
     let text = without_comment(text);
-    if text == "-" || text.starts_with("- ") || text.ends_with(':') || text.contains(": ") {
+    if text == "-"
+        || text.starts_with("- ")
+        || text.ends_with(':')
+        || find_pair(text, *b": ").is_some()
+    {
         return None;
     }
     match resolve(text) {
