@@ -14,6 +14,7 @@ pub mod git_branch;
 pub mod git_provider;
 pub mod git_receiver;
 pub mod git_target;
+mod kind;
 pub mod kube_provider;
 pub mod watch_rule;
 
@@ -38,6 +39,7 @@ pub use git_branch::GitBranch;
 pub use git_provider::GitProvider;
 pub use git_receiver::GitReceiver;
 pub use git_target::GitTarget;
+pub use kind::Kind;
 pub use kube_provider::KubeProvider;
 pub use watch_rule::WatchRule;
 
@@ -65,22 +67,27 @@ pub const ARGOCD_CLAIM_FINALIZER: &str = "configbutler.ai/argocd-claim";
 /// The folder of the generated files, from the root of the repository.
 const FOLDER: &str = "crds/yaml";
 
-/// Returns the CRDs of all ten kinds, as they are installed.
+/// Returns all ten kinds.
+pub fn kinds() -> [Kind; 10] {
+    [
+        Kind::of::<GitProvider>(git_provider::COLUMNS),
+        Kind::of::<GitBranch>(git_branch::COLUMNS),
+        Kind::of::<KubeProvider>(kube_provider::COLUMNS),
+        Kind::of::<GitTarget>(git_target::COLUMNS),
+        Kind::of::<WatchRule>(watch_rule::COLUMNS),
+        Kind::of::<ClusterWatchRule>(cluster_watch_rule::COLUMNS),
+        Kind::of::<GitReceiver>(git_receiver::COLUMNS),
+        Kind::of::<CommitRequest>(commit_request::COLUMNS),
+        Kind::of::<FluxClaim>(flux_claim::COLUMNS),
+        Kind::of::<ArgoCDClaim>(argocd_claim::COLUMNS),
+    ]
+}
+
+/// Returns the CRDs of all kinds, as they are installed.
 ///
 /// The derived `crd()` of a type is not the same: it has no columns and allows `null`.
 pub fn all() -> Vec<CustomResourceDefinition> {
-    vec![
-        schema::crd::<GitProvider>(git_provider::COLUMNS),
-        schema::crd::<GitBranch>(git_branch::COLUMNS),
-        schema::crd::<KubeProvider>(kube_provider::COLUMNS),
-        schema::crd::<GitTarget>(git_target::COLUMNS),
-        schema::crd::<WatchRule>(watch_rule::COLUMNS),
-        schema::crd::<ClusterWatchRule>(cluster_watch_rule::COLUMNS),
-        schema::crd::<GitReceiver>(git_receiver::COLUMNS),
-        schema::crd::<CommitRequest>(commit_request::COLUMNS),
-        schema::crd::<FluxClaim>(flux_claim::COLUMNS),
-        schema::crd::<ArgoCDClaim>(argocd_claim::COLUMNS),
-    ]
+    kinds().iter().map(Kind::crd).collect()
 }
 
 /// Returns every generated file: its path from the root of the repository, and its content.

@@ -10,7 +10,7 @@ use model::{
 use super::builds::{Builds, Made};
 use super::document::{Claim, Document, Join, Joining};
 use super::issue::invalid_rules;
-use super::prepared::{Prepared, read_file};
+use super::prepared::{Ahead, Prepared, read_file};
 use super::role::{Part, cannot_be_hidden, is_kustomization};
 use super::scan::ScannedFile;
 use super::texts::Texts;
@@ -121,10 +121,10 @@ impl Folder {
         path: FolderPath,
         joining: &Joining,
     ) -> Result<Self, ReadError> {
-        Self::read_prepared(tree, path, joining, Prepared::default())
+        Self::read_prepared(tree, path, joining, [])
     }
 
-    /// Reads a folder from nothing, of which some files are scanned already.
+    /// Reads a folder from nothing, of which others scan some files. Each piece is asked for when its turn has come.
     ///
     /// # Errors
     /// Returns the content that could not be read.
@@ -132,10 +132,10 @@ impl Folder {
         tree: FileTree<'_>,
         path: FolderPath,
         joining: &Joining,
-        prepared: Prepared,
+        pieces: impl IntoIterator<Item = Prepared>,
     ) -> Result<Self, ReadError> {
         let mut folder = Self::new(path);
-        folder.update_prepared(tree, joining, prepared)?;
+        folder.update_prepared(tree, joining, Ahead::new(pieces))?;
         Ok(folder)
     }
 
@@ -155,14 +155,14 @@ impl Folder {
     /// Returns the content that could not be read; the folder is then as good as new, and the next update reads
     /// everything.
     pub fn update(&mut self, tree: FileTree<'_>, joining: &Joining) -> Result<(), ReadError> {
-        self.update_prepared(tree, joining, Prepared::default())
+        self.update_prepared(tree, joining, Ahead::new([]))
     }
 
     fn update_prepared(
         &mut self,
         tree: FileTree<'_>,
         joining: &Joining,
-        mut prepared: Prepared,
+        mut prepared: Ahead<'_>,
     ) -> Result<(), ReadError> {
         if self.scanned.is_empty() && self.joining != *joining {
             // Before anything is read, so that what is read needs not be joined a second time.
@@ -273,9 +273,10 @@ impl Folder {
         &mut self,
         tree: FileTree<'_>,
         changes: Vec<FileChange>,
-        prepared: &mut Prepared,
+        prepared: &mut Ahead<'_>,
     ) -> Result<(), ReadError> {
-        if self.claims.is_empty() {
+        let is_first = self.scanned.is_empty();
+        if is_first {
             self.claims.reserve(changes.len());
         }
         for FileChange { path, entry } in changes {
@@ -283,7 +284,9 @@ impl Folder {
             let Some(below) = self.path.strip(&path) else {
                 continue;
             };
-            self.remove(&path);
+            if !is_first {
+                self.remove(&path);
+            }
             if let Some(entry) = entry.filter(|_| !self.is_hidden(below)) {
                 let file = match prepared {
                     Some(file) => file,
@@ -311,7 +314,6 @@ impl Folder {
         }
         file.part = self.builds.part(&path);
         self.attach(&mut file);
-        // A list that grew by one has room for four, and most files hold one document.
         file.documents.shrink_to_fit();
         self.scanned.insert(path, file);
     }

@@ -1,6 +1,6 @@
 //! Files that were scanned before their folder is put together, so that a caller can use several threads.
 
-use std::collections::VecDeque;
+use std::iter::Peekable;
 
 use model::{Content, Contents, FileChange, FileEntry, FolderPath, ReadError, RepoPath};
 
@@ -8,7 +8,10 @@ use super::scan::{Read, ScannedFile, needs_content, scan};
 
 /// Files of one folder that are scanned already, in the order in which the folder goes through them.
 #[derive(Debug, Default)]
-pub struct Prepared(VecDeque<(RepoPath, ScannedFile)>);
+pub struct Prepared(Vec<(RepoPath, ScannedFile)>);
+
+/// The prepared files that a folder has not come to yet.
+pub(super) struct Ahead<'a>(Peekable<Box<dyn Iterator<Item = (RepoPath, ScannedFile)> + 'a>>);
 
 impl Prepared {
     /// Scans some files of a folder. One that cannot be read is left out: it may be one that ignore rules hide.
@@ -20,16 +23,19 @@ impl Prepared {
         });
         Self(scanned.collect())
     }
+}
 
-    /// Adds the files that follow, which somebody else scanned.
-    pub fn extend(&mut self, other: Self) {
-        self.0.extend(other.0);
+impl<'a> Ahead<'a> {
+    pub(super) fn new(pieces: impl IntoIterator<Item = Prepared, IntoIter: 'a>) -> Self {
+        let files: Box<dyn Iterator<Item = _>> =
+            Box::new(pieces.into_iter().flat_map(|piece| piece.0));
+        Self(files.peekable())
     }
 
     /// Takes the next file, if it is that one.
     pub(super) fn take(&mut self, path: &RepoPath) -> Option<ScannedFile> {
         self.0
-            .pop_front_if(|(next, _)| next == path)
+            .next_if(|(next, _)| next == path)
             .map(|(_, file)| file)
     }
 }

@@ -212,6 +212,8 @@ impl Scan<'_> {
                 "encrypt the file with sops, or give it another name",
             );
         }
+        // A list that grows by one has room for four, and most files hold one document.
+        self.found.documents.reserve_exact(readings.len());
         let mut others = Vec::new();
         for (index, reading) in readings.into_iter().enumerate() {
             let line = reading.line;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::sync::mpsc;
+use std::{iter, thread};
 
 use anyhow::Context as _;
 use manifests::folder::{Folder, Joining, Prepared};
 use manifests::kustomize::supplier::additions;
-use model::{Directory, FileTree, Files, FolderPath, Layout, Node};
+use model::{Directory, FileTree, Files, FolderPath, Layout, Node, ReadError};
 use serde_json::json;
 
 use super::arguments::{Analyze, AnalyzeOutput};
@@ -20,25 +20,19 @@ use super::plan::diagnostics;
 use super::report::{AnalyzeReport, BuildReport, BuiltReport, FolderReport, Issue, LayoutReport};
 use super::{Problem, Verdict, print};
 
+/// How many files are scanned in one go: few, so that nobody waits for one who got the large ones.
+const PIECE: usize = 64;
+
 pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
     check_folder(&arguments.folder)?;
     read_standard_input_once([("--crds", &arguments.crds[..])])?;
-    let (types, disk) = thread::scope(|scope| {
-        let disk = scope.spawn(|| Disk::read(&arguments.folder));
-        (
-            Types::read(&arguments.crds, &arguments.sensitive),
-            disk.join(),
-        )
-    });
-    let types = types?;
+    let types = Types::read(&arguments.crds, &arguments.sensitive)?;
     let joining = Joining {
         catalog: types.catalog().into(),
         namespace: None,
     };
-    let disk = disk.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
-    let root = FolderPath::root();
-    let prepared = scan(&disk, &root);
-    let whole = Folder::read_prepared(disk.tree(), root, &joining, prepared).map_err(unread)?;
+    let disk = Disk::read(&arguments.folder)?;
+    let whole = read_whole(&disk, &joining).map_err(unread)?;
     let mut folders = Vec::new();
     find_folders(
         disk.tree(),
@@ -69,33 +63,34 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
     })
 }
 
-/// Scans the files of a folder on all processors.
-fn scan(disk: &Disk, folder: &FolderPath) -> Prepared {
+/// Reads everything as one folder. All processors scan; this thread also puts together what is scanned.
+fn read_whole(disk: &Disk, joining: &Joining) -> Result<Folder, ReadError> {
+    let root = FolderPath::root();
     let files = disk.tree().files.changes_since(&Files::default());
-    let threads = thread::available_parallelism().map_or(1, NonZero::get);
-    // Small pieces, so that nobody waits for one who got the large files.
-    let pieces = files.chunks(64).collect::<Vec<_>>();
+    let pieces: Vec<_> = files.chunks(PIECE).collect();
     let next = AtomicUsize::new(0);
-    let scanned: Vec<OnceLock<Prepared>> = pieces.iter().map(|_| OnceLock::new()).collect();
+    let scan_next = || {
+        let at = next.fetch_add(1, Ordering::Relaxed);
+        Some((at, Prepared::scan(&root, pieces.get(at)?, disk)))
+    };
+    let threads = thread::available_parallelism().map_or(1, NonZero::get);
     thread::scope(|scope| {
-        let work = || {
-            let taken = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-            for at in taken.take_while(|at| *at < pieces.len()) {
-                scanned[at].get_or_init(|| Prepared::scan(folder, pieces[at], disk));
-            }
-        };
-        let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
-        work();
-        // What a thread that panicked left undone is read again, one by one.
-        for other in others {
-            drop(other.join());
+        // Room for all, so that nobody waits to hand a piece over.
+        let (sender, scanned) = mpsc::sync_channel(pieces.len());
+        for sender in iter::repeat_n(sender, threads.min(pieces.len()).saturating_sub(1)) {
+            scope.spawn(move || iter::from_fn(scan_next).try_for_each(|piece| sender.send(piece)));
         }
-    });
-    let mut all = Prepared::default();
-    for piece in scanned.into_iter().filter_map(OnceLock::into_inner) {
-        all.extend(piece);
-    }
-    all
+        let mut early = BTreeMap::new();
+        let in_order = (0..pieces.len()).map_while(|at| {
+            while !early.contains_key(&at) {
+                let piece = scanned.try_recv().ok().or_else(scan_next);
+                let (number, piece) = piece.or_else(|| scanned.recv().ok())?;
+                early.insert(number, piece);
+            }
+            early.remove(&at)
+        });
+        Folder::read_prepared(disk.tree(), root.clone(), joining, in_order)
+    })
 }
 
 fn judge(folder: &Folder) -> FolderReport {
@@ -221,10 +216,11 @@ fn build_lines(build: &BuildReport) -> Vec<String> {
 fn inventory(folder: &Folder) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for document in folder.documents() {
-        let kind = format!("{} {}", document.api_version, document.kind());
+        let kind = (&*document.api_version, document.kind());
         *counts.entry(kind).or_default() += 1;
     }
-    counts
+    let named = |((api_version, kind), count)| (format!("{api_version} {kind}"), count);
+    counts.into_iter().map(named).collect()
 }
 
 /// Returns a GitTarget for the folder. The references have to be filled in.

@@ -119,7 +119,7 @@ impl Listing {
         let name = path.file_name().into();
         let kind = entry.file_type().with_context(|| cannot_read(&place))?;
         let node = if kind.is_file() || kind.is_symlink() {
-            Node::Entry(self.entry(&place, kind))
+            Node::Entry(self.entry(place, kind))
         } else if !kind.is_dir() {
             let rule = "it must be a file, a link or a folder";
             note_unusable(&place, file_name.as_bytes(), rule, depth, unusable)?;
@@ -136,12 +136,12 @@ impl Listing {
         Ok(Some((name, node)))
     }
 
-    fn entry(&mut self, place: &Path, kind: FileType) -> FileEntry {
+    fn entry(&mut self, place: PathBuf, kind: FileType) -> FileEntry {
         if !kind.is_file() {
             return FileEntry::Symlink;
         }
         let number = self.paths.len() as u64;
-        self.paths.push(place.to_owned());
+        self.paths.push(place);
         FileEntry::Regular {
             content: ContentId::new(&number.to_be_bytes()),
             // Not asked of every file: no plan depends on it, and a file that is written keeps its permissions.
@@ -184,7 +184,7 @@ fn joined(prefix: &str, name: &OsStr) -> Result<RepoPath, &'static str> {
     let path = if prefix.is_empty() {
         name.to_owned()
     } else {
-        format!("{prefix}/{name}")
+        [prefix, "/", name].concat()
     };
     RepoPath::new(path).map_err(|invalid| invalid.rule)
 }

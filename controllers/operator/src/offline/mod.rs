@@ -3,7 +3,7 @@
 //! `analyze` judges a folder and the folders in it; `plan` shows, and with `--write` does, what mirroring given
 //! objects would change. Both call the planner that the operator calls, so they cannot say anything else than it.
 //!
-//! Reading order: `arguments`, `disk` (files), `objects` (what is given), `plan`, `analyze`, `report`
+//! Reading order: `arguments`, `disk` (files), `objects` (what is given), `question`, `plan`, `analyze`, `report`
 //! and `explained` (JSON).
 
 mod analyze;
@@ -12,6 +12,7 @@ mod disk;
 mod explained;
 mod objects;
 mod plan;
+mod question;
 mod report;
 
 use std::io::{self, Write as _};

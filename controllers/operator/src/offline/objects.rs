@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use manifests::folder::{TypeCatalog, built_in_types, custom_type};
-use manifests::yaml;
+use manifests::plan::{DecidedActions, Defaults};
+use manifests::{Intent, yaml};
 use model::sanitize::{identity, sanitize};
 use model::{
     Collection, DesiredObject, LeftOut, LiveObject, Namespace, ResourceId, Scope, Selector,
@@ -48,12 +49,8 @@ impl Types {
                 Problem::Input(bad.into_iter().map(problem).collect())
             })?;
         let mut served = built_in_types(&sensitivity);
+        served.extend(::crds::kinds().map(|kind| own_type(kind, &sensitivity)));
         let mut definitions = Vec::new();
-        for crd in ::crds::all() {
-            let crd = serde_json::to_value(crd).context("cannot read our own types")?;
-            served.extend(custom_type(&crd, &sensitivity));
-            definitions.push(crd);
-        }
         for file in crds {
             for crd in read_objects(file.as_ref())? {
                 let name = crd
@@ -110,9 +107,22 @@ impl Types {
         }
     }
 
-    /// Returns the definitions of custom kinds, ours among them.
-    pub(super) fn definitions(&self) -> &[Value] {
-        &self.definitions
+    /// Returns the defaults that a plan of these intents needs. Our own schemas take longer to make than most plans.
+    pub(super) fn defaults(&self, intents: &[Intent]) -> Result<Defaults> {
+        let mut defaults = Defaults::builtin();
+        let objects = DecidedActions::capturing(intents).upserts;
+        if objects
+            .iter()
+            .any(|object| &*object.id().type_id.group == ::crds::GROUP)
+        {
+            for crd in ::crds::all() {
+                defaults.add_crd(&serde_json::to_value(crd).context("cannot read our own types")?);
+            }
+        }
+        for crd in &self.definitions {
+            defaults.add_crd(crd);
+        }
+        Ok(defaults)
     }
 
     pub(super) fn sensitivity(&self) -> &Sensitivity {
@@ -214,6 +224,17 @@ impl Types {
             scope,
             selector: Selector::everything(),
         })
+    }
+}
+
+fn own_type(kind: ::crds::Kind, sensitivity: &Sensitivity) -> ServedType {
+    let type_id = TypeId::new(::crds::GROUP, kind.plural);
+    ServedType {
+        sensitive: sensitivity.is_sensitive(&type_id),
+        type_id,
+        version: ::crds::VERSION.to_owned(),
+        kind: kind.name,
+        namespaced: kind.namespaced,
     }
 }
 

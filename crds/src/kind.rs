@@ -1,0 +1,54 @@
+//! What is known of a kind without its schema, which takes milliseconds to make.
+
+use std::any::TypeId;
+
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use kube::{CustomResourceExt, Resource};
+
+use crate::columns::Column;
+use crate::schema;
+
+/// One of our kinds.
+pub struct Kind {
+    /// What `kind` says.
+    pub name: String,
+    /// The name of its resource.
+    pub plural: String,
+    /// Whether its objects live in namespaces.
+    pub namespaced: bool,
+    columns: &'static [Column],
+    define: fn(&[Column]) -> CustomResourceDefinition,
+}
+
+impl Kind {
+    pub(crate) fn of<K>(columns: &'static [Column]) -> Self
+    where
+        K: CustomResourceExt + Resource<DynamicType = (), Scope: 'static>,
+    {
+        Self {
+            name: K::kind(&()).into_owned(),
+            plural: K::plural(&()).into_owned(),
+            namespaced: TypeId::of::<K::Scope>() == TypeId::of::<NamespaceResourceScope>(),
+            columns,
+            define: schema::crd::<K>,
+        }
+    }
+
+    pub(crate) fn crd(&self) -> CustomResourceDefinition {
+        (self.define)(self.columns)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_kind_is_what_its_definition_says() {
+        for kind in crate::kinds() {
+            let spec = kind.crd().spec;
+            assert_eq!(kind.name, spec.names.kind);
+            assert_eq!(kind.plural, spec.names.plural);
+            assert_eq!(kind.namespaced, spec.scope == "Namespaced", "{}", kind.name);
+        }
+    }
+}
