@@ -138,10 +138,9 @@ impl Objects {
 
     /// Notices a directory that somebody deleted: open packs would hide that for a while.
     pub(crate) fn check_present(&self) -> Result<(), StoreError> {
-        for part in ["HEAD", "objects"] {
-            if !self.dir.join(part).exists() {
-                return Err(self.damage(format!("{part} is missing")));
-            }
+        // One question to the disk for both, since each step of a commit asks.
+        if !self.dir.join("objects/../HEAD").exists() {
+            return Err(self.damage("objects or HEAD is missing"));
         }
         Ok(())
     }
