@@ -61,6 +61,9 @@ pub struct BadVector {
     document: usize,
 }
 
+/// The vectors of the contract.
+pub const ALL: &str = include_str!("../data/yaml-edit-vectors.json");
+
 /// Reads vectors from JSON.
 ///
 /// # Errors
@@ -90,8 +93,8 @@ impl Vector {
         Ok(yaml::edit(&self.before, &[(self.doc, &reading.value)]).ok())
     }
 
-    /// Applies the change to what the document means.
-    fn change(&self, root: &mut Value) -> Option<()> {
+    /// Applies the change to what the document means; `None` where that has no such place.
+    pub fn change(&self, root: &mut Value) -> Option<()> {
         let (last, parents) = self.path.split_last()?;
         let value = self.value.clone();
         if self.op == Operation::Append {

@@ -5,7 +5,7 @@ use proof::vectors;
 
 #[test]
 fn ed_2_every_vector_gives_its_exact_bytes() {
-    let vectors = vectors::parse(include_str!("../data/yaml-edit-vectors.json")).unwrap();
+    let vectors = vectors::parse(vectors::ALL).unwrap();
     assert_eq!(vectors.len(), 64);
     for vector in vectors {
         assert_eq!(vector.run().unwrap(), vector.after, "{}", vector.name);

@@ -8,7 +8,6 @@ use anyhow::{Result, ensure};
 use super::Row;
 use super::case::{Case, Supplier};
 use super::judge::{self, Looked};
-use crate::dice::Dice;
 use crate::kustomize::archive;
 use crate::kustomize::oracle::{Answer, Oracle, Version};
 use crate::rows::table::Effort;
@@ -50,7 +49,6 @@ fn line(row: Row, effort: Effort, oracle: &mut Oracle) -> Result<Line> {
         refused: BTreeMap::new(),
         wrong: Vec::new(),
     };
-    let base = Dice::of(row.rules.as_bytes()).number() ^ effort.seed;
     let mut looked: Vec<(Case, Looked)> = Vec::new();
     let mut number = 0;
     while line.edits < effort.cases {
@@ -58,7 +56,7 @@ fn line(row: Row, effort: Effort, oracle: &mut Oracle) -> Result<Line> {
         // A folder that is not built proves nothing.
         let most = 20 + 4 * u64::try_from(line.folders)?;
         ensure!(number < most, "{} draws no cases", row.rules);
-        let mut dice = Dice::new(base.wrapping_add(number << 32));
+        let mut dice = effort.dice(row.rules, number);
         let Some(mut case) = (row.draw)(&mut dice) else {
             continue;
         };

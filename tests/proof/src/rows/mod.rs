@@ -31,6 +31,7 @@ use case::Case;
 
 pub use deleting::rows as deleting;
 pub use editing::rows as editing;
+pub use judge::patch::{Shown, apply as apply_diff};
 pub use namespaces::rows as namespaces;
 pub use placing::rows as placing;
 pub use repeating::rows as repeating;
@@ -39,6 +40,24 @@ pub use sharing::rows as sharing;
 pub use style::rows as style;
 pub use templates::rows as templates;
 pub use tokens::rows as tokens;
+
+/// Returns every row.
+pub fn all() -> Vec<Row> {
+    let sections = [
+        editing(),
+        placing(),
+        namespaces(),
+        deleting(),
+        sharing(),
+        tokens(),
+        templates(),
+        sealed_and_new(),
+        sealed_and_held(),
+        style(),
+        repeating(),
+    ];
+    sections.concat()
+}
 
 /// One line of the contract.
 #[derive(Debug, Clone, Copy)]

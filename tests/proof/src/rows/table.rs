@@ -38,6 +38,12 @@ struct Line {
 }
 
 impl Effort {
+    /// Returns the choices of one draw of a row; draws count from 1.
+    pub fn dice(self, rules: &str, draw: u64) -> Dice {
+        let base = Dice::of(rules.as_bytes()).number() ^ self.seed;
+        Dice::new(base.wrapping_add(draw << 32))
+    }
+
     /// Reads the effort from the environment: `ROWS_SEED` and `ROWS_CASES`.
     ///
     /// # Errors
@@ -98,12 +104,11 @@ fn drawn(
     effort: Effort,
     oracle: &mut Oracle,
 ) -> Result<()> {
-    let base = Dice::of(line.row.rules.as_bytes()).number() ^ effort.seed;
     let mut asked = Vec::new();
     let mut number = 0;
     while asked.len() + line.wrong.len() < effort.cases {
         number += 1;
-        let mut dice = Dice::new(base.wrapping_add(number << 32));
+        let mut dice = effort.dice(line.row.rules, number);
         let Some(mut case) = draw(&mut dice) else {
             anyhow::ensure!(number < 200_000, "{} draws no cases", line.row.rules);
             continue;

@@ -31,8 +31,6 @@ const CONTENTION_SECONDS: &str = "120";
 const FLEET_SECONDS: &str = "60";
 /// How many cases of each row of the contract are judged.
 const ROWS_CASES: &str = "1000";
-/// How many of them go through the branch writer and the command as well.
-const TWIN_CASES: &str = "6";
 /// How many folders kustomize's library judges in each of its properties.
 const KUSTOMIZE_CASES: &str = "5000";
 /// The test programs with properties, beside the unit tests of the crates.
@@ -59,11 +57,26 @@ pub(super) fn rows(tally: &mut Tally) -> Result<()> {
     let mut command = cargo();
     command
         .args(["test", "--workspace"])
-        .args(["--test", "rows", "--test", "built", "--test", "twins"])
+        .args(["--test", "rows", "--test", "built"])
         .args(["--", "--nocapture"])
         .env("ROWS_CASES", ROWS_CASES)
-        .env("ROWS_SEED", seconds_since_1970()?.to_string())
-        .env("TWIN_CASES", TWIN_CASES);
+        .env("ROWS_SEED", seconds_since_1970()?.to_string());
+    super::count(&mut command, tally)
+}
+
+/// Sends every case that an ordinary run judges through the branch writer and the command as well.
+pub(super) fn twins(tally: &mut Tally) -> Result<()> {
+    let mut command = cargo();
+    command
+        .args([
+            "test",
+            "--workspace",
+            "--test",
+            "twins",
+            "--",
+            "--nocapture",
+        ])
+        .env("TWIN_STEP", "1");
     super::count(&mut command, tally)
 }
 

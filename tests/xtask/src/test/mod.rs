@@ -102,6 +102,7 @@ fn computing_stages() -> Report {
         eprintln!("warning: the long stages run at the usual priority: {error}");
     }
     let mut report = Report::default();
+    report.stage("twins", long::twins);
     report.stage("properties", long::properties);
     report.stage("rows", long::rows);
     report.stage("kustomize", long::kustomize);

@@ -6,7 +6,7 @@ use model::{FilesInMemory, RepoPath};
 
 /// What a preview does to one file.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Shown {
+pub enum Shown {
     /// The file has this text then; none where it goes.
     Text(Option<String>),
     /// Only that it changes is shown.
@@ -14,10 +14,10 @@ pub(crate) enum Shown {
 }
 
 /// Applies a unified diff of several files.
-pub(crate) fn apply(
-    before: &FilesInMemory,
-    diff: &str,
-) -> Result<BTreeMap<RepoPath, Shown>, String> {
+///
+/// # Errors
+/// Returns what does not fit the files.
+pub fn apply(before: &FilesInMemory, diff: &str) -> Result<BTreeMap<RepoPath, Shown>, String> {
     let mut shown = BTreeMap::new();
     let mut lines = diff.split_inclusive('\n').peekable();
     while let Some(line) = lines.next() {
