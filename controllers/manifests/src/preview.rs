@@ -57,18 +57,30 @@ pub fn diff_file(tree: FileTree<'_>, edit: &FileEdit) -> Result<String, ReadErro
         let new = name('b', is_there, &edit.path);
         return Ok(format!("--- {old}\n+++ {new}\n{hidden}\n"));
     }
-    // A line ends where Git ends it: a carriage return alone is part of one.
-    let [old, new] = [&old, &new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
-    Ok(TextDiff::configure()
-        .newline_terminated(true)
-        .diff_slices(&old, &new)
-        .unified_diff()
-        .context_radius(3)
-        .header(
-            &name('a', before.is_some(), &edit.path),
-            &name('b', after.is_some(), &edit.path),
-        )
-        .to_string())
+    let hunks = hunks(&old, &new);
+    if hunks.is_empty() {
+        return Ok(hunks);
+    }
+    let old = name('a', before.is_some(), &edit.path);
+    let new = name('b', after.is_some(), &edit.path);
+    Ok(format!("--- {old}\n+++ {new}\n{hunks}"))
+}
+
+/// A line ends where Git ends it: a carriage return alone is part of one, which `similar` neither splits nor prints so.
+fn hunks(old: &str, new: &str) -> String {
+    let [old, new] = [old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
+    let diff = TextDiff::from_slices(&old, &new);
+    let mut text = String::new();
+    for hunk in diff.unified_diff().context_radius(3).iter_hunks() {
+        text.push_str(&format!("{}\n", hunk.header()));
+        for change in hunk.iter_changes() {
+            text.push_str(&format!("{}{}", change.tag(), change.value()));
+            if !text.ends_with('\n') {
+                text.push_str("\n\\ No newline at end of file\n");
+            }
+        }
+    }
+    text
 }
 
 #[cfg(test)]
@@ -92,6 +104,14 @@ mod tests {
         assert_eq!(
             diff_file(files.tree(), &edit).unwrap(),
             "--- a/a.env\n+++ b/a.env\n@@ -1,2 +1,2 @@\n-A=1\n+A=x\ry\n B=2\n"
+        );
+    }
+
+    #[test]
+    fn e6_a_file_that_ends_in_a_carriage_return_has_no_last_line_break() {
+        assert_eq!(
+            hunks("a: 1\r", "a: 2\n"),
+            "@@ -1 +1 @@\n-a: 1\r\n\\ No newline at end of file\n+a: 2\n"
         );
     }
 
