@@ -139,6 +139,11 @@ impl<'a, 's> Planner<'a, 's> {
             if let (None, [made, ..]) = (document, folder.made(id)) {
                 return self.match_base(id, made, object).map(Some);
             }
+            if self.sealing.is_some()
+                && let Some(refusal) = self.refuse_overridden(id, object)?
+            {
+                return Ok(Some(Decision::refused(refusal)));
+            }
             return match document {
                 _ if self.sealing.is_none() => {
                     Ok(Some(Decision::refused(refuse::sensitive(id, document))))

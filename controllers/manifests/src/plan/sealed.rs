@@ -11,6 +11,8 @@ use super::seal::{self, Held, Sealed};
 use super::sensitive::{self, Token};
 use super::texts::OpenFile;
 use crate::folder::{Document, Made};
+use crate::kustomize::change::supplied;
+use crate::kustomize::supplier::{SupplyKind, additions};
 use crate::yaml;
 
 impl Planner<'_, '_> {
@@ -68,6 +70,38 @@ impl Planner<'_, '_> {
         let wanted = sensitive::wanted_open(held, object, &self.policy.defaults);
         let token = sensitive::lost_token(held, &wanted);
         Ok(token.map(|token| diverged(id, document, &open, &token)))
+    }
+
+    /// Refuses a sensitive object with a value that a build would override whatever its document says (RO-3, RO-4).
+    /// Building again does not show that, since sealed documents are not checked (SE-6).
+    pub(super) fn refuse_overridden(
+        &self,
+        id: &ResourceId,
+        object: &DesiredObject,
+    ) -> Result<Option<Refusal>, ReadError> {
+        let made = self.folder.made(id).iter();
+        for (render, rendered) in made.filter_map(|made| self.folder.object(made)) {
+            let built = rendered.node.to_value();
+            let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
+            let mut added = additions(self.tree, render, rendered)?.into_iter();
+            let Some((field, supply)) =
+                added.find(|(field, _)| sensitive::is_overridden(&built, &wanted, field))
+            else {
+                continue;
+            };
+            let by = if supply.kind == SupplyKind::Patch {
+                "a patch"
+            } else {
+                "a kustomization"
+            };
+            let at = Location {
+                path: supply.path,
+                line: Some(supply.line),
+                field: Some(field.to_string()),
+            };
+            return Ok(Some(refuse::of_object(id, supplied(at, by))));
+        }
+        Ok(None)
     }
 
     /// Compares a sensitive object with the document that a base outside of the folder has of it. What nothing at hand

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::defaults::Defaults;
 use super::wanted::wanted;
 use crate::fidelity::divergences;
-use crate::yaml::FieldPath;
+use crate::yaml::{self, FieldPath, Step};
 
 /// Where a token stands that the live object does not hold. It has no value, so that none can be told.
 pub(super) struct Token {
@@ -76,6 +76,26 @@ pub(super) fn lost_token(held: &Value, wanted: &Value) -> Option<Token> {
         field: found.field,
         has_live_value: found.live.is_some(),
     })
+}
+
+/// Says whether a build gives a field another value than is wanted, as far as that can be read. Metadata that is only
+/// missing does not count: an object that was made in the cluster lacks it until the folder is applied.
+pub(super) fn is_overridden(built: &Value, wanted: &Value, field: &FieldPath) -> bool {
+    let [built, wanted] = [built, wanted].map(|value| {
+        field
+            .steps()
+            .iter()
+            .try_fold(value, |value, step| match step {
+                Step::Key(key) => value.get(key),
+                Step::Item(at) => value.get(at),
+            })
+    });
+    let is_below = |top: &str| matches!(field.steps(), [Step::Key(key), ..] if key == top);
+    match (built.and_then(clear_part), wanted) {
+        (None, _) => false,
+        (Some(_), None) => !is_below("metadata") && !is_below("sops"),
+        (Some(built), Some(wanted)) => !yaml::same(&built, wanted),
+    }
 }
 
 /// Returns what is not encrypted of a value. A list is clear as a whole or not at all.

@@ -37,6 +37,7 @@ use route::Router;
 use target::{Edit, Says};
 use trial::{Expected, Trial};
 
+pub(crate) use refuse::supplied;
 pub(crate) use source::way_in;
 
 /// Which object of a build is meant.

@@ -30,7 +30,7 @@ pub(super) fn read_only(at: Location, writable: &FolderPath) -> Refusal {
 }
 
 /// Refuses a value that something supplies which is never edited.
-pub(super) fn supplied(at: Location, by: &str) -> Refusal {
+pub(crate) fn supplied(at: Location, by: &str) -> Refusal {
     let field = at.field.clone().unwrap_or_default();
     refusal(
         IssueKind::KustomizeRenderRefused,
