@@ -969,3 +969,81 @@ fn d20_a_live_object_without_its_managers_is_told() {
         );
     }
 }
+
+#[test]
+fn dl_1_a_snapshot_of_something_else_sweeps_nothing() {
+    let target = "kind: GitTarget\nspec: {path: apps, prune: {mode: Always}}\n";
+    let dir = repository(&[("apps/x.yaml", APP), ("target", target)]);
+    let words = "plan --target target --snapshot - --collection configmaps@team-a --write";
+    let words: Vec<_> = words.split(' ').collect();
+    let owned = "team-b\n  ownerReferences: [{kind: A, name: a, controller: true}]";
+    for (from, to) in [
+        ("ConfigMap", "Pod"),
+        ("ConfigMap", "Unknown"),
+        ("  namespace: team-a\n", ""),
+        ("team-a", owned),
+    ] {
+        let output = run(dir.path(), &words, &APP.replace(from, to));
+        assert_eq!(code(&output), 2, "{to}: {}", text(&output.stderr));
+        assert!(dir.path().join("apps/x.yaml").exists(), "{to}");
+    }
+    let other = APP.replace("name: app", "name: other");
+    assert_eq!(code(&run(dir.path(), &words, &other)), 0);
+    assert!(!dir.path().join("apps/x.yaml").exists());
+}
+
+#[test]
+fn plan_takes_objects_of_json_one_after_the_other() {
+    let dir = repository(&[]);
+    let both = live("info") + "\n" + &live("info").replace("\"app\"", "\"other\"");
+    let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
+    let report = json(&run(dir.path(), &words, &both));
+    assert_eq!(report["edits"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn ro_3_ro_4_a_value_of_a_secret_that_the_build_overrides_is_refused() {
+    let secret = |labels: &str, content: &str| {
+        format!(
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a{labels}}}\n{content}\n"
+        )
+    };
+    let kustomization =
+        "resources: [db.yaml]\npatches: [{path: p.yaml}]\nlabels: [{pairs: {env: prod}}]\n";
+    let dir = repository(&[
+        ("apps/kustomization.yaml", kustomization),
+        ("apps/db.yaml", &secret("", "data: {own: YQ==}")),
+        ("apps/p.yaml", &secret("", "stringData: {patched: b}")),
+        ("key", &proof::rows::keyring::entry()),
+    ]);
+    let words = "plan --path apps --upsert - --age-identity key --write -o json";
+    let words: Vec<_> = words.split(' ').collect();
+    let plan = |labels, data: &str| {
+        json(&run(
+            dir.path(),
+            &words,
+            &secret(labels, &format!("data: {{{data}}}")),
+        ))
+    };
+    let (prod, dev) = (", labels: {env: prod}", ", labels: {env: dev}");
+    // The document is plain in the first round and sealed in the second.
+    for (labels, own) in [("", "eA=="), (prod, "eQ==")] {
+        for (labels, data, file) in [
+            (prod, "own: YQ==, patched: aHVudGVy", "apps/p.yaml"),
+            (prod, "own: YQ==", "apps/p.yaml"),
+            (dev, "own: YQ==, patched: Yg==", "apps/kustomization.yaml"),
+        ] {
+            let report = plan(labels, data);
+            assert_eq!(report["refusals"][0]["file"], file, "{report}");
+            assert!(report["edits"][0].is_null(), "{report}");
+            let told = report.to_string();
+            assert!(
+                !told.contains("aHVudGVy") && !told.contains("hunter"),
+                "{told}"
+            );
+        }
+        let report = plan(labels, &format!("own: {own}, patched: Yg=="));
+        assert!(report["refusals"][0].is_null(), "{report}");
+        assert!(!report["edits"][0].is_null(), "{report}");
+    }
+}

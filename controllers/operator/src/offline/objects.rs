@@ -364,8 +364,11 @@ impl GivenFile {
     fn read(file: &Path) -> Result<Self, Problem> {
         let text = read_text(file)?;
         let name = spoken(file);
-        let values = match serde_json::from_str(&text) {
-            Ok(value) => vec![value],
+        let values = match serde_json::Deserializer::from_str(&text)
+            .into_iter()
+            .collect()
+        {
+            Ok(values) => values,
             Err(_) => yaml::values(&text)
                 .map_err(|error| format!("{name}: line {}: {}", error.line, error.problem))?,
         };

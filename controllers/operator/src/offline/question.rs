@@ -168,15 +168,15 @@ impl Question {
         let mut protected = Vec::new();
         for object in given {
             let name = title(&object);
-            let foreign = |id: &ResourceId| !collection.holds(id);
+            // What is absent counts as gone, so a file that is about something else would sweep everything.
+            let wrong = |problem| format!("--snapshot {}: {problem}", file.display());
+            if !collection.holds(&self.types.identity(&object).map_err(wrong)?) {
+                return Err(wrong(format!(
+                    "{name} does not belong to the collection {collection}"
+                ))
+                .into());
+            }
             match self.given(object) {
-                Given::Desired(object) if foreign(object.id()) => {
-                    return Err(format!(
-                        "{}: {name} does not belong to the collection {collection}",
-                        file.display()
-                    )
-                    .into());
-                }
                 Given::Desired(object) => objects.push(object),
                 Given::LeftOut(id, object, why) => {
                     protected.extend(id.clone().filter(|_| why.protects_document()));
