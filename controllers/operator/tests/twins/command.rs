@@ -15,7 +15,10 @@ use crate::twin::{Tree, Twin, read_tree};
 
 /// Lets the command change a copy of the tree, one call for each window and each snapshot, and returns the copy.
 pub(crate) fn write(twin: &Twin) -> Result<Tree, String> {
-    let place = tempfile::tempdir().unwrap();
+    // In memory where that can be: the command syncs each file, which would be most of the time.
+    let place = tempfile::tempdir_in("/dev/shm")
+        .or_else(|_| tempfile::tempdir())
+        .unwrap();
     let repository = place.path().join("repository");
     let mut tree = twin.before();
     for (path, text) in &tree {
@@ -47,7 +50,8 @@ fn check_preview(before: &Tree, diff: &str, after: &Tree) -> Result<(), String> 
         .iter()
         .map(|(path, text)| (RepoPath::new(path).unwrap(), text.as_bytes().to_vec()));
     let shown = apply_diff(&files.collect(), diff)?;
-    for path in before.keys().chain(after.keys()) {
+    let there = before.keys().chain(after.keys()).map(String::as_str);
+    for path in there.chain(shown.keys().map(RepoPath::as_str)) {
         let is_right = match shown.get(&RepoPath::new(path).unwrap()) {
             None => after.get(path) == before.get(path),
             Some(Shown::Hidden) => after.get(path) != before.get(path),
@@ -80,7 +84,13 @@ fn command(twin: &Twin, batch: &[Intent], place: &Path) -> Command {
     }
     for intent in batch {
         given.push(match intent {
-            Intent::Upsert(object) => ("--upsert", json!(object.value()).to_string()),
+            Intent::Upsert(object) => {
+                let live = twin.live.get(object.id()).cloned();
+                (
+                    "--upsert",
+                    live.unwrap_or_else(|| object.value().into()).to_string(),
+                )
+            }
             Intent::Remove { id } => ("--remove", named(twin, id).to_string()),
             Intent::Sweep {
                 collection,

@@ -30,7 +30,9 @@ use writer::Writer;
 /// One case in so many is taken, and the first of each row, unless `TWIN_STEP` says another number; 1 takes all.
 const STEP: usize = 53;
 /// So many cases share a branch, each with a target of its own.
-const TOGETHER: usize = 20;
+const TOGETHER: usize = 50;
+/// A row that gives no cases fails in the tables, and must not go on for ever here.
+const MOST_DRAWS: u64 = 200_000;
 
 #[test]
 fn preview_deed_and_branch_writer_agree_on_the_rows_of_plain_folders() {
@@ -40,7 +42,7 @@ fn preview_deed_and_branch_writer_agree_on_the_rows_of_plain_folders() {
         Proof::Twins(_) => None,
     });
     let twins = drawn.flat_map(|(rules, draw)| {
-        let twins = (1..).filter_map(move |number| {
+        let twins = (1..MOST_DRAWS).filter_map(move |number| {
             let case = draw(&mut effort.dice(rules, number))?;
             Some(Twin::of(format!("{rules}, case {number}"), case))
         });
@@ -53,7 +55,7 @@ fn preview_deed_and_branch_writer_agree_on_the_rows_of_plain_folders() {
 fn preview_deed_and_branch_writer_agree_on_the_rows_of_built_folders() {
     let effort = Effort::from_environment().unwrap();
     let twins = built::all().into_iter().flat_map(|row| {
-        let twins = (1..).filter_map(move |number| {
+        let twins = (1..MOST_DRAWS).filter_map(move |number| {
             let case = (row.draw)(&mut effort.dice(row.rules, number))?;
             Some(Twin::of(
                 format!("{}, case {number}", row.rules),

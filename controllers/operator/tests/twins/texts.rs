@@ -99,7 +99,9 @@ fn upsert(twin: &mut Twin, mut value: Value) -> Option<Intent> {
         served: Arc::new(served),
         value: value.as_object()?.clone(),
     };
-    Some(Intent::Upsert(Arc::new(sanitize(&live).ok()?)))
+    let object = sanitize(&live).ok()?;
+    twin.live.insert(object.id().clone(), value);
+    Some(Intent::Upsert(Arc::new(object)))
 }
 
 /// Returns the type of a document, which is defined if nobody knows it.

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use manifests::Intent;
 use manifests::folder::built_in_types;
-use model::{Sensitivity, ServedType, TypeId};
+use model::{ResourceId, Sensitivity, ServedType, TypeId};
 use proof::rows::case::Case;
 use proof::rows::objects::Kind;
 use serde_json::{Value, json};
@@ -23,6 +23,8 @@ pub(crate) struct Twin {
     pub(crate) case: Case,
     /// The kinds that Kubernetes does not have.
     pub(crate) custom: Vec<ServedType>,
+    /// Objects as they are live, where that says more than their desired state, such as an allocated address.
+    pub(crate) live: BTreeMap<ResourceId, Value>,
 }
 
 impl Twin {
@@ -46,6 +48,7 @@ impl Twin {
             title,
             case,
             custom,
+            live: BTreeMap::new(),
         }
     }
 

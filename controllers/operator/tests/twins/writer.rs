@@ -106,7 +106,7 @@ impl Writer {
     /// Lets one branch writer do what happened in each case, and returns the tree of each on its branch.
     pub(crate) fn push(&self, twins: &[Twin], title: &str) -> Vec<Tree> {
         let before: Vec<Tree> = twins.iter().map(Twin::before).collect();
-        self.git.create_repository(title).unwrap();
+        let repository = self.git.create_repository(title).unwrap();
         let clone = self.git.clone(title).unwrap();
         for (at, tree) in before.iter().enumerate() {
             for (path, text) in tree {
@@ -124,7 +124,11 @@ impl Writer {
             tree.retain(|path, _| !brought.contains(path) || before.contains_key(path));
             tree
         });
-        after.collect()
+        let after = after.collect();
+        for place in [clone.path(), repository.path()] {
+            std::fs::remove_dir_all(place).unwrap();
+        }
+        after
     }
 
     async fn write(&self, twins: &[Twin], title: &str) -> usize {
