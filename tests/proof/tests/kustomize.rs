@@ -92,7 +92,7 @@ fn d29_every_combination_builds_to_the_same() -> Result<()> {
         ("namespaces", matrix::namespaces(), [].as_slice()),
         ("images", matrix::images(), &["has no name"]),
         ("labels", matrix::labels(), &[]),
-        ("scalars", matrix::scalars(), &["the key \"<<\" is no text"]),
+        ("scalars", matrix::scalars(), &["drops a key \"<<\""]),
         ("remote references", matrix::remote(), &[]),
         ("merged lists", matrix::merged_lists()?, &[]),
     ] {
