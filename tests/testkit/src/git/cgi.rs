@@ -1,6 +1,7 @@
 //! One request to `git http-backend`, by the rules of CGI.
 
 use std::fs::File;
+use std::io::{Seek, Write};
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::{Mutex, PoisonError};
@@ -11,10 +12,10 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, StatusCode, request::Parts};
 use http_body_util::Full;
 use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
-use super::program::isolate;
+use super::program::{GIT, isolate};
 use crate::background::Response;
 use crate::usage;
 
@@ -37,22 +38,18 @@ pub(super) struct Backend {
 }
 
 impl Backend {
-    /// Runs the backend; it is killed when the connection goes away in the meantime.
+    /// Runs the backend. When the connection goes away in the meantime, it ends as soon as it has something to say.
     pub(super) async fn answer(
         &self,
         request: &Parts,
         user: &str,
         body: Bytes,
     ) -> Result<Response> {
-        let mut child = self.command(request, user, body.len())?.spawn()?;
-        let mut input = child.stdin.take().context("the backend has no input")?;
+        let mut command = self.command(request, user, body.len())?;
+        let mut child = command.stdin(whole(&body)?).spawn()?;
         let mut output = child.stdout.take().context("the backend has no output")?;
-        let write = async move {
-            // A backend that has read enough closes its input, and says why in its answer.
-            input.write_all(&body).await.ok();
-        };
         let mut answer = Vec::new();
-        let ((), read) = tokio::join!(write, output.read_to_end(&mut answer));
+        let read = output.read_to_end(&mut answer).await;
         read.context("cannot read what the backend says")?;
         let id = child.id().context("somebody waited for the backend")?;
         tokio::task::spawn_blocking(move || wait_for_end(id)).await?;
@@ -72,7 +69,7 @@ impl Backend {
     }
 
     fn command(&self, request: &Parts, user: &str, length: usize) -> Result<Command> {
-        let mut command = std::process::Command::new("git");
+        let mut command = std::process::Command::new(&*GIT);
         isolate(&mut command, &self.home);
         let header = |name: &str| {
             request
@@ -102,13 +99,21 @@ impl Backend {
                 .env("HTTP_GIT_PROTOCOL", protocol);
         }
         command
-            .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(open_log(&self.log_path)?);
         let mut command = Command::from(command);
         command.kill_on_drop(true);
         Ok(command)
     }
+}
+
+/// Returns a body as an input that cannot end early. A pipe would when the connection goes away, and a backend that
+/// gets less than `CONTENT_LENGTH` reads on for ever, at full speed (git 2.39); to kill `git` does not reach it.
+fn whole(body: &[u8]) -> Result<File> {
+    let mut file = tempfile::tempfile().context("cannot keep the body of a request")?;
+    file.write_all(body)?;
+    file.rewind()?;
+    Ok(file)
 }
 
 /// Waits until a program of ours has ended, and leaves it to others to let go of it.

@@ -4,8 +4,17 @@ use std::env;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::LazyLock;
 
 use anyhow::{Context, Result, bail};
+
+/// Where git is. To look for it in an environment of its own, each start would have to copy the whole test process.
+pub(super) static GIT: LazyLock<PathBuf> = LazyLock::new(|| {
+    env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .map(|folder| folder.join("git"))
+        .find(|path| path.is_absolute() && path.is_file())
+        .unwrap_or_else(|| "git".into())
+});
 
 /// Runs git in one folder.
 #[derive(Clone, Debug)]
@@ -43,7 +52,7 @@ impl Git {
     }
 
     pub(super) fn command(&self) -> Command {
-        let mut command = Command::new("git");
+        let mut command = Command::new(&*GIT);
         isolate(&mut command, &self.home);
         command.current_dir(&self.folder).stdin(Stdio::null());
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
