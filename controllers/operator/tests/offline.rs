@@ -1047,3 +1047,37 @@ fn ro_3_ro_4_a_value_of_a_secret_that_the_build_overrides_is_refused() {
         assert!(!report["edits"][0].is_null(), "{report}");
     }
 }
+
+#[test]
+fn d56_a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
+    let secret = |content: &str| {
+        format!(
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a}}\n{content}\n"
+        )
+    };
+    let dir = repository(&[
+        (
+            "apps/kustomization.yaml",
+            "resources: [db.yaml]\npatches: [{path: p.yaml}]\n",
+        ),
+        ("apps/db.yaml", &secret("data: {own: YQ==}")),
+        (
+            "apps/p.yaml",
+            &secret("stringData:\n  a: b\n  word: ${WORD}"),
+        ),
+        ("key", &proof::rows::keyring::entry()),
+    ]);
+    let words = "plan --path apps --upsert - --age-identity key -o json";
+    let words: Vec<_> = words.split(' ').collect();
+    let live = secret("data: {own: YQ==, a: eA==, word: aHVudGVy}");
+    let report = json(&run(dir.path(), &words, &live));
+    let refusal = &report["refusals"][0];
+    assert_eq!(refusal["code"], "RenderDoesNotMatchLive", "{report}");
+    assert_eq!(refusal["file"], "apps/p.yaml", "{report}");
+    assert_eq!(refusal["line"], 6, "{report}");
+    let told = report.to_string();
+    assert!(
+        !told.contains("aHVudGVy") && !told.contains("hunter"),
+        "{told}"
+    );
+}

@@ -150,7 +150,7 @@ impl Sealing<'_> {
             }
             None => (held.value.clone(), Value::Object(closed)),
         };
-        if let Some(token) = sensitive::lost_token(&before, &after) {
+        if let Some(token) = sensitive::lost_tokens(&before, &after).next() {
             return Ok(Sealed::Diverged(token));
         }
         check_version(&before, object)?;

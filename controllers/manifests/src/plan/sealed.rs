@@ -12,8 +12,8 @@ use super::sensitive::{self, Token};
 use super::texts::OpenFile;
 use crate::folder::{Document, Made};
 use crate::kustomize::change::supplied;
-use crate::kustomize::supplier::{SupplyKind, additions};
-use crate::yaml;
+use crate::kustomize::supplier::{Supply, SupplyKind, additions};
+use crate::yaml::{self, FieldPath};
 
 impl Planner<'_, '_> {
     /// Compares a sensitive object with its encrypted document, and seals it anew where they differ (SE-3).
@@ -68,7 +68,7 @@ impl Planner<'_, '_> {
         let open = self.texts.open(&document.path)?;
         let held = open.values.get(document.index).unwrap_or(&Value::Null);
         let wanted = sensitive::wanted_open(held, object, &self.policy.defaults);
-        let token = sensitive::lost_token(held, &wanted);
+        let token = sensitive::lost_tokens(held, &wanted).next();
         Ok(token.map(|token| diverged(id, document, &open, &token)))
     }
 
@@ -83,23 +83,25 @@ impl Planner<'_, '_> {
         for (render, rendered) in made.filter_map(|made| self.folder.object(made)) {
             let built = rendered.node.to_value();
             let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
-            let mut added = additions(self.tree, render, rendered)?.into_iter();
-            let Some((field, supply)) =
-                added.find(|(field, _)| sensitive::is_overridden(&built, &wanted, field))
-            else {
-                continue;
-            };
-            let by = if supply.kind == SupplyKind::Patch {
-                "a patch"
-            } else {
-                "a kustomization"
-            };
-            let at = Location {
-                path: supply.path,
-                line: Some(supply.line),
-                field: Some(field.to_string()),
-            };
-            return Ok(Some(refuse::of_object(id, supplied(at, by))));
+            let mut added = additions(self.tree, render, rendered)?;
+            added.retain(|(field, _)| sensitive::is_overridden(&built, &wanted, field));
+            // A token comes first: it says that the whole folder is applied with substitution (D56).
+            for token in sensitive::lost_tokens(&built, &wanted) {
+                if let Some((field, supply)) = added.iter().find(|(field, _)| *field == token.field)
+                {
+                    let at = at_supply(field, supply);
+                    return Ok(Some(refuse::token_in(id, at, field, token.has_live_value)));
+                }
+            }
+            if let Some((field, supply)) = added.first() {
+                let by = if supply.kind == SupplyKind::Patch {
+                    "a patch"
+                } else {
+                    "a kustomization"
+                };
+                let refusal = supplied(at_supply(field, supply), by);
+                return Ok(Some(refuse::of_object(id, refusal)));
+            }
         }
         Ok(None)
     }
@@ -241,6 +243,14 @@ impl Planner<'_, '_> {
             content: FileContent::Plain(text.into_bytes()),
             held_secret: false,
         }))
+    }
+}
+
+fn at_supply(field: &FieldPath, supply: &Supply) -> Location {
+    Location {
+        path: supply.path.clone(),
+        line: Some(supply.line),
+        field: Some(field.to_string()),
     }
 }
 

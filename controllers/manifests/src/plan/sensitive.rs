@@ -65,17 +65,17 @@ pub(super) fn inherit_metadata(
     }
 }
 
-/// Returns the first token that writing the wanted value would lose (RT-1). One in the namespace does not count: a
+/// Returns the tokens that writing the wanted value would lose (RT-1). One in the namespace does not count: a
 /// build overwrote it, or this would not be the object's document (RT-2).
-pub(super) fn lost_token(held: &Value, wanted: &Value) -> Option<Token> {
+pub(super) fn lost_tokens<'a>(held: &'a Value, wanted: &'a Value) -> impl Iterator<Item = Token> {
     let namespace = FieldPath::of_keys(&["metadata", "namespace"]);
-    let found = divergences(held, wanted)
+    divergences(held, wanted)
         .into_iter()
-        .find(|one| one.field != namespace)?;
-    Some(Token {
-        field: found.field,
-        has_live_value: found.live.is_some(),
-    })
+        .filter(move |one| one.field != namespace)
+        .map(|one| Token {
+            field: one.field,
+            has_live_value: one.live.is_some(),
+        })
 }
 
 /// Says whether a build gives a field another value than is wanted, as far as that can be read. Metadata that is only
