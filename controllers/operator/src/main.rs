@@ -1,5 +1,6 @@
 //! Starts the operator.
 
+use std::panic;
 use std::process::ExitCode;
 
 use operator::environment::Environment;
@@ -9,8 +10,20 @@ use operator::process;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
+    quieten_the_parser();
     let words = std::env::args_os()
         .skip(1)
         .map(|word| word.to_string_lossy().into_owned());
     process::run(words, &Environment::of_this_process())
+}
+
+/// Keeps the panics of the YAML parser out of the log: each is caught and told as a fault of a file, with its line.
+fn quieten_the_parser() {
+    let loud = panic::take_hook();
+    panic::set_hook(Box::new(move |info| {
+        let file = info.location().map(panic::Location::file);
+        if !file.is_some_and(|file| file.contains("libyaml-safer")) {
+            loud(info);
+        }
+    }));
 }

@@ -1081,3 +1081,14 @@ fn d56_a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
         "{told}"
     );
 }
+
+#[test]
+fn a_file_on_which_the_parser_panics_is_refused_with_its_line_and_without_noise() {
+    let broken = format!("{APP}paths: [\n  'so! ',\n  !tmp,\n  src]\nmore: 1\n");
+    let dir = repository(&[("apps/x.yaml", &broken)]);
+    let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
+    let output = run(dir.path(), &words, &live("debug"));
+    assert_eq!(code(&output), 3);
+    assert_eq!(json(&output)["folder"]["issues"][0]["line"], 10);
+    assert!(!text(&output.stderr).contains("panicked"));
+}

@@ -81,6 +81,8 @@ pub(crate) struct LibyamlEvents<'a> {
     text: &'a str,
     /// How many braces and brackets are open.
     open: usize,
+    /// Where the last event ended.
+    reached: usize,
 }
 
 /// A text handed out piece by piece: the parser decodes all that it is offered at once, at four bytes for each
@@ -118,6 +120,7 @@ impl<'a> LibyamlEvents<'a> {
             parser,
             text,
             open: 0,
+            reached: 0,
         }
     }
 
@@ -141,7 +144,29 @@ impl<'a> LibyamlEvents<'a> {
                 },
                 problem: error.problem().to_owned(),
             }),
-            Err(_) => Err(self.error(self.text.len(), "the parser gave up on it")),
+            Err(_) => Err(self.gave_up()),
+        }
+    }
+
+    /// Says where the parser panicked, which it does not tell. It is known to do so at a comma right behind a tag.
+    fn gave_up(&self) -> SyntaxError {
+        let rest = self.text.get(self.reached..).unwrap_or_default();
+        let ends_in_comma = |tag: &usize| {
+            let end = rest[*tag..]
+                .chars()
+                .find(|next| *next == ',' || next.is_whitespace());
+            end == Some(',')
+        };
+        match rest
+            .match_indices('!')
+            .map(|(at, _)| at)
+            .find(ends_in_comma)
+        {
+            Some(tag) => self.error(
+                self.reached + tag,
+                "a value inside braces or brackets begins with '!' and stands outside quotes",
+            ),
+            None => self.error(self.reached, "the parser gave up on it"),
         }
     }
 
@@ -196,6 +221,7 @@ impl Events for LibyamlEvents<'_> {
             let range = start..offset(event.end_mark.index).min(self.text.len()).max(start);
             self.check(&event.data, &range)?;
             self.count_open(&event.data);
+            self.reached = range.end;
             if let Some(event) = convert(event.data) {
                 return Ok((event, range));
             }
