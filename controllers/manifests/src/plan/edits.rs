@@ -168,6 +168,15 @@ fn remove(
     work: &mut FileWork,
     refused: &mut BTreeMap<ResourceId, Refusal>,
 ) -> String {
+    if documents.iter().filter(|one| one.encrypted).count() > 1 {
+        work.removals.retain(|index, gone| {
+            let document = &documents[*index];
+            for id in gone.iter().filter(|_| document.encrypted) {
+                refused.insert(id.clone(), refuse::shared_seal(id, document));
+            }
+            !document.encrypted
+        });
+    }
     if work.removals.is_empty() {
         return text;
     }

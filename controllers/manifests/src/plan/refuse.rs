@@ -147,6 +147,18 @@ pub(crate) fn mixed_file(id: &ResourceId, document: &Document) -> Refusal {
     }
 }
 
+/// The document is one of several sealed ones in a file. sops has one message authentication code for them all, so
+/// those that stay could not be opened any more.
+pub(crate) fn shared_seal(id: &ResourceId, document: &Document) -> Refusal {
+    Refusal {
+        message: format!(
+            "the document of {id} is encrypted together with others, which sops could not open without it"
+        ),
+        remedy: "take it out with sops, or give each document a file of its own".to_owned(),
+        ..edit_refusal(id, at_document(document))
+    }
+}
+
 /// The document is of another version of the type than the object was read in (D58).
 pub(crate) fn other_version(
     id: &ResourceId,

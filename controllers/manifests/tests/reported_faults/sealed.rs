@@ -100,6 +100,27 @@ fn b078_a_file_that_mixes_sealed_and_plain_documents_is_left_as_it_is() {
 }
 
 #[test]
+fn b078_sealed_documents_of_one_file_go_together_or_not_at_all() {
+    let mut bed = Bed::new().sealed_for(&NewIdentity::generate());
+    bed.mirror(&login());
+    let one = bed.text(LOGIN);
+    let both = format!("{one}---\n{}", one.replace("name: login", "name: token"));
+    bed.put(LOGIN, &both);
+    let removals = ["login", "token"].map(|name| Intent::Remove {
+        id: id("", "secrets", name),
+    });
+    for removal in removals.chunks(1) {
+        assert!(matches!(
+            decision(&bed.apply(removal)),
+            Decision::Refused(_)
+        ));
+        assert_eq!(bed.text(LOGIN), both);
+    }
+    bed.apply(&removals);
+    assert_eq!(bed.find(LOGIN), None);
+}
+
+#[test]
 fn b081_what_did_not_change_is_not_sealed_again() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().sealed_for(&key);
