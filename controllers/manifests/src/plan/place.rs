@@ -10,7 +10,7 @@ use super::planner::Planner;
 use super::refuse;
 use crate::folder::is_kustomization;
 use crate::kustomize::register::governing;
-use crate::placement::{RenderRoot, Site, Standing, Subject, admit_all};
+use crate::placement::{Newcomers, RenderRoot, Site, Standing, Subject, admit_all};
 
 impl Planner<'_, '_> {
     /// Chooses the place of a new document. Whether it may have it is decided when all places are known.
@@ -69,7 +69,14 @@ impl Planner<'_, '_> {
     /// Gives each path to the new documents that may have it (PL-15, PL-16).
     pub(super) fn admit(&mut self) -> Result<(), ReadError> {
         let newcomers = std::mem::take(&mut self.newcomers);
-        for (path, admission) in admit_all(&newcomers, |path| self.standing(path)) {
+        let standing = |path: &RepoPath| {
+            if self.is_sealed_in_place(path, &newcomers) {
+                Standing::Nothing
+            } else {
+                self.standing(path)
+            }
+        };
+        for (path, admission) in admit_all(&newcomers, standing) {
             for (id, why) in admission.refused {
                 let refusal = Decision::refused(why.refusal(&id));
                 self.decisions.insert(id, refusal);
@@ -109,6 +116,21 @@ impl Planner<'_, '_> {
         let given = reader.and_then(|reader| reader.kustomization.namespace.as_ref());
         let own = id.namespace.as_ref().map(Namespace::as_str);
         given.is_some_and(|given| Some(given.value.as_str()) == own)
+    }
+
+    /// Says whether a file holds nothing but the plain document of the only object that wants its path (SE-7).
+    fn is_sealed_in_place(&self, path: &RepoPath, newcomers: &Newcomers) -> bool {
+        let (Some([only]), Some(wanting)) = (self.folder.documents_of(path), newcomers.get(path))
+        else {
+            return false;
+        };
+        wanting.iter().all(|(id, is_sensitive)| {
+            *is_sensitive
+                && self
+                    .folder
+                    .find(id)
+                    .is_some_and(|own| own.path == only.path)
+        })
     }
 
     /// Says what stands at the path of a new document.

@@ -550,3 +550,24 @@ fn d54_a_sealed_document_loses_its_namespace_only_with_another_change() {
         assert!(!bed.text(LOGIN).contains("namespace:"));
     }
 }
+
+#[test]
+fn se_7_a_plain_secret_that_stands_alone_at_its_own_place_is_sealed_there() {
+    const PLACE: &str = "apps/demo/login.yaml";
+    let beside = format!("{}---\n{}", login(), config_map("conf", "one"));
+    let mut bed = Bed::new()
+        .placed([("v1/secrets", "{namespace}/{name}.yaml")])
+        .sealed_for(&NewIdentity::generate());
+    for other in [beside, secret("token", &[("t", PLAIN[2])])] {
+        bed.put(PLACE, &other);
+        assert_eq!(bed.refused(&login()).scope, RefusalScope::Placement);
+    }
+    bed.put(PLACE, &login());
+    let preview = bed.plan(&[bed.upsert(&login())], Mode::Preview);
+    assert!(!preview.diff(bed.files.tree()).unwrap().contains(PLAIN[1]));
+    bed.mirror(&login());
+    assert_eq!(bed.paths(), [PLACE]);
+    assert!(SealedDocument::read(bed.text(PLACE)).is_ok());
+    assert!(!bed.text(PLACE).contains(PLAIN[1]));
+    assert_eq!(bed.mirror(&login()), Vec::<String>::new());
+}
