@@ -12,7 +12,7 @@ use crate::fingerprint::{self, Covered, FingerprintKey, Standing};
 use crate::metadata::{BLOCK, Metadata, MetadataError};
 use crate::plaintext::{Plaintext, same};
 use crate::reader::{Anchors, SyntaxError, read};
-use crate::rule::Rule;
+use crate::rule::{Rule, RuleError};
 use crate::scalar::Scalar;
 use crate::tree::{Node, Path, mapping_to_json};
 
@@ -275,6 +275,15 @@ impl OpenDocument<'_> {
     /// Returns what the document holds, without its block.
     pub fn plaintext(&self) -> &Plaintext {
         &self.plaintext
+    }
+
+    /// Checks that the rule of the file encrypts everything sensitive that the document holds (D22b).
+    ///
+    /// # Errors
+    /// Returns what the rule leaves in clear, or hides although it must be readable.
+    pub fn check_rule(&self, id: &ResourceId) -> Result<(), RuleError> {
+        let rule = &self.document.metadata.rule;
+        rule.check(&id.type_id, self.plaintext.expose())
     }
 }
 

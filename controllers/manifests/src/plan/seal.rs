@@ -144,6 +144,7 @@ impl Sealing<'_> {
                 let after = sensitive::wanted_open(&before, object, held.defaults);
                 let after = Value::Object(spelled(after, held.has_namespace));
                 if yaml::same(&before, &after) {
+                    open.check_rule(id).map_err(SealError::from)?;
                     return Ok(Sealed::Unchanged);
                 }
                 (before, after)

@@ -571,3 +571,20 @@ fn se_7_a_plain_secret_that_stands_alone_at_its_own_place_is_sealed_there() {
     assert!(!bed.text(PLACE).contains(PLAIN[1]));
     assert_eq!(bed.mirror(&login()), Vec::<String>::new());
 }
+
+#[test]
+fn d22b_a_rule_that_leaves_a_value_in_clear_is_refused_although_nothing_changed() {
+    let mut bed = Bed::new().sealed_for(&NewIdentity::generate());
+    bed.encryption.as_mut().unwrap().fingerprint_key = None;
+    let live = secret("login", &[("password", PLAIN[1])]);
+    bed.mirror(&live);
+    // The code of a file is computed from its plaintext, so it still fits.
+    let text = bed.text(LOGIN);
+    let line = text.lines().find(|line| line.contains("password")).unwrap();
+    let clear = text
+        .replace(line, &format!("  password: {}", PLAIN[1]))
+        .replace("data|stringData", "stringData");
+    bed.put(LOGIN, &clear);
+    let refusal = bed.refused(&live);
+    assert!(refusal.message.contains("in clear"), "{refusal}");
+}
