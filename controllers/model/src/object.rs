@@ -10,13 +10,15 @@ use sha2::{Digest, Sha256};
 use crate::name::Uid;
 use crate::resource::{ResourceId, Sensitivity, ServedType};
 
-/// Annotations in which appliers keep a copy of what they applied, the values of a Secret included.
+/// Annotations in which appliers and controllers keep a copy of what they handled, the values of a Secret included.
 pub const LAST_APPLIED_ANNOTATIONS: &[&str] = &[
     "kubectl.kubernetes.io/last-applied-configuration",
     "kapp.k14s.io/original",
     "kapp.k14s.io/original-diff",
     "objectset.rio.cattle.io/applied",
     "banzaicloud.com/last-applied",
+    "kopf.zalando.org/last-handled-configuration",
+    "openshift.io/token-secret.value",
 ];
 
 /// An object as the API server sent it, with everything that controllers put into it.

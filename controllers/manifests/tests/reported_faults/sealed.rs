@@ -588,3 +588,14 @@ fn d22b_a_rule_that_leaves_a_value_in_clear_is_refused_although_nothing_changed(
     let refusal = bed.refused(&live);
     assert!(refusal.message.contains("in clear"), "{refusal}");
 }
+
+#[test]
+fn b056_what_controllers_copy_into_annotations_is_not_written() {
+    let copies = format!(
+        "metadata:\n  annotations:\n    kopf.zalando.org/last-handled-configuration: {0}\n    openshift.io/token-secret.value: {0}\n",
+        PLAIN[0]
+    );
+    let mut bed = Bed::new().sealed_for(&NewIdentity::generate());
+    bed.mirror(&login().replace("metadata:\n", &copies));
+    assert!(!bed.text(LOGIN).contains(PLAIN[0]));
+}
