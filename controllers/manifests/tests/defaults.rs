@@ -607,3 +607,29 @@ spec:
     ]);
     assert_eq!(changes(text, live), ["+  - host: z"]);
 }
+
+#[test]
+fn d27_nulls_and_empty_values_of_a_custom_kind_are_values() {
+    let text = "apiVersion: example.com/v1\nkind: Release\nmetadata:\n  name: a\n  labels: {}\nvalues:\n  probe: null\n  tolerations: []\n  nodeSelector: {}\n  size: 1\n";
+    let with = |values: Value| {
+        let object = json!({"apiVersion": "example.com/v1", "kind": "Release", "metadata": {"name": "a"}, "values": values});
+        changes(text, object)
+    };
+    // A client-side apply sends no null, so that it is missing says nothing.
+    assert_eq!(
+        with(json!({"tolerations": [], "nodeSelector": {}, "size": 1})),
+        [""; 0]
+    );
+    assert_eq!(
+        with(json!({"size": 1, "user": null})),
+        ["-  tolerations: []", "-  nodeSelector: {}", "+  user: null"]
+    );
+}
+
+#[test]
+fn d27_an_empty_list_that_comes_back_as_a_null_is_no_difference() {
+    let text = "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role\nmetadata: {name: a, namespace: b}\nrules: []\n";
+    let mut object = manifests::yaml::values(text).unwrap().remove(0);
+    object["rules"] = Value::Null;
+    assert_eq!(changes(text, object), [""; 0]);
+}

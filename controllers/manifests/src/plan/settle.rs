@@ -5,9 +5,10 @@
 //! server drops, and the document's spelling of what is the same. What is new in the object is stripped of
 //! defaults too, so that an added container shows what a person wrote and not what the server made of it.
 
+use model::ServedType;
 use serde_json::{Map, Value};
 
-use super::defaults::{Shape, Slot, Spelling};
+use super::defaults::{Defaults, Shape, Slot, Spelling};
 use super::dependent::{Filled, Whole, by_older_name};
 use super::equivalent::{means, spelt_alike};
 use crate::yaml;
@@ -36,27 +37,34 @@ pub(super) struct Place<'a> {
     whole: Whole,
     slot: Option<&'a Slot>,
     shape: Option<&'a Shape>,
+    /// Whether the server stores what it is given, as of a custom kind outside of its metadata: it makes no null and
+    /// drops nothing for being empty (decision 19).
+    is_verbatim: bool,
 }
 
 impl<'a> Place<'a> {
-    pub(super) fn root(shape: Option<&'a Shape>, whole: Whole) -> Self {
+    pub(super) fn root(served: &ServedType, defaults: &'a Defaults, whole: Whole) -> Self {
         Self {
             whole,
             slot: None,
-            shape,
+            shape: defaults.of(served),
+            is_verbatim: Defaults::is_custom(&served.type_id),
         }
     }
 
     fn at(self, slot: Option<&'a Slot>) -> Self {
         Self {
-            whole: self.whole,
             slot,
             shape: slot.and_then(|slot| slot.below.as_deref()),
+            ..self
         }
     }
 
     pub(super) fn field(self, key: &str) -> Self {
-        self.at(self.shape.and_then(|shape| shape.field(key)))
+        Self {
+            is_verbatim: self.is_verbatim && key != "metadata",
+            ..self.at(self.shape.and_then(|shape| shape.field(key)))
+        }
     }
 
     pub(super) fn item(self) -> Self {
@@ -83,7 +91,8 @@ impl<'a> Place<'a> {
             Some(Filled::Value(value)) => Some(value),
             _ => slot.and_then(|slot| slot.default.as_ref()),
         };
-        live.is_null() || default.is_some_and(|default| yaml::same(default, live))
+        (live.is_null() && !self.is_verbatim)
+            || default.is_some_and(|default| yaml::same(default, live))
     }
 
     /// Says whether the server takes the value for one that is not given.
@@ -225,6 +234,10 @@ fn take_out(held: Option<&Map<String, Value>>, map: &mut Map<String, Value>, pla
                     None => None,
                     // Empty values count as not given wherever the server does not keep them.
                     Some(own) if place.field(key).drops(own) => Some(own.clone()),
+                    // Some lists come back as a null when they are empty: the rules of a Role.
+                    Some(own) if live.is_null() && means_nothing(key, own, place.field(key)) => {
+                        Some(own.clone())
+                    }
                     Some(_) => continue,
                 }
             }
@@ -299,5 +312,5 @@ fn means_nothing(key: &str, held: &Value, place: Place<'_>) -> bool {
         Value::Object(map) => map.is_empty() && DROPPED_WHEN_EMPTY.contains(&key),
         _ => false,
     };
-    by_its_name || place.drops(held)
+    (by_its_name && !place.is_verbatim) || place.drops(held)
 }

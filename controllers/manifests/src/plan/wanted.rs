@@ -36,7 +36,7 @@ pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defau
     }
     keep_server_owned(document, &mut value);
     let whole = Whole::of(&desired.served().type_id, &value);
-    let root = Place::root(defaults.of(desired.served()), whole);
+    let root = Place::root(desired.served(), defaults, whole);
     for field in desired.withheld() {
         compare_withheld(document, &mut value, field, root);
     }

@@ -74,6 +74,14 @@ impl Defaults {
         }
     }
 
+    /// Says whether a type is of a group that the API server does not bring along.
+    pub(crate) fn is_custom(type_id: &TypeId) -> bool {
+        !BUILTIN
+            .types
+            .keys()
+            .any(|known| known.group == type_id.group)
+    }
+
     /// Returns what is known of a type in the version that it was read in.
     pub(crate) fn of(&self, served: &ServedType) -> Option<&Shape> {
         let versions = self.types.get(&served.type_id)?;
