@@ -35,7 +35,7 @@ pub fn append(text: &str, document: &str) -> Result<String, EditError> {
 }
 
 /// Takes documents, counted from 0, out of a text. The others keep their bytes; where the first one goes, the
-/// separator behind it goes too.
+/// separator behind it goes too, and the header of the file stays.
 ///
 /// # Errors
 /// Returns why the others would not stay as they are.
@@ -51,10 +51,11 @@ pub fn remove(text: &str, indexes: &[usize]) -> Result<String, EditError> {
         .collect();
     let mut after = String::with_capacity(body.len());
     after.push_str(&body[..begin(body, &before, 0)]);
-    for index in &kept {
+    for (position, index) in kept.iter().enumerate() {
         let mut start = begin(body, &before, *index);
-        let leads = after.is_empty() && *index > 0 && before[0].marker.is_none();
+        let leads = position == 0 && *index > 0 && before[0].marker.is_none();
         if leads {
+            after.push_str(header(body));
             start = behind_separator(body, &before[*index]).unwrap_or(start);
         }
         let end = if index + 1 < before.len() {
@@ -98,6 +99,21 @@ pub(crate) fn without_empty(text: &str) -> Option<String> {
     };
     let kept: Vec<_> = kept.iter().map(|one| one.root.to_value()).collect();
     (super::values(&after).ok()? == kept).then_some(after)
+}
+
+/// Returns the comments at the top of a text that a blank line sets apart from what follows: they are about the file.
+fn header(body: &str) -> &str {
+    let (mut at, mut end, mut has_comment) = (0, 0, false);
+    for line in body.split_inclusive('\n') {
+        at += line.len();
+        match line.trim_start().chars().next() {
+            Some('#') => has_comment = true,
+            Some(_) => break,
+            None if has_comment => end = at,
+            None => {}
+        }
+    }
+    &body[..end]
 }
 
 /// Returns where a document begins: at its separator, or at the start of the text.
@@ -174,6 +190,15 @@ mod tests {
     #[test]
     fn md_5_a_text_whose_last_value_would_change_takes_no_document() {
         assert!(append("a: |\n  x", "b: 2\n").is_err());
+    }
+
+    #[test]
+    fn dl_5_the_header_of_a_file_outlives_its_first_document() {
+        let text = "# licence\n\n# about a\na: 1\n\n---\nb: 2\n";
+        for eol in ["\n", "\r\n"] {
+            let after = remove(&text.replace('\n', eol), &[0]).unwrap();
+            assert_eq!(after, "# licence\n\nb: 2\n".replace('\n', eol));
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@ use model::RepoPath;
 use serde_json::Value;
 
 use super::measure::{follow, lines};
-use super::text::{Cut, Piece, cut, distance, is_crlf};
+use super::text::{Cut, Piece, cut, distance, is_crlf, is_idle};
 use super::{Looked, Question, form, text_of};
 use crate::rows::case::{Case, Page};
 use crate::rows::hand::{Remark, Step, is_plain, step_to};
@@ -39,7 +39,18 @@ pub(super) fn compare(
         return Err(format!("it changes to\n{after}"));
     }
     let old = cut(before.as_deref().unwrap_or_default());
-    let new = cut(&after);
+    // A file that loses all that it had goes, and what comes begins another one.
+    let stays = left.iter().any(|page| !matches!(page, Page::New(_)));
+    let loses_first = stays
+        && wanted
+            .iter()
+            .any(|page| matches!(page, Page::Removed(0, _)));
+    let below = if loses_first {
+        without_header(&old, &after)?
+    } else {
+        after.clone()
+    };
+    let new = cut(&below);
     let shown = || format!("\n{}\nto\n{after}", before.as_deref().unwrap_or_default());
     if new.documents.len() != left.len() {
         return Err(format!(
@@ -48,8 +59,6 @@ pub(super) fn compare(
             shown()
         ));
     }
-    // A file that loses all that it had goes, and what comes begins another one.
-    let stays = left.iter().any(|page| !matches!(page, Page::New(_)));
     if before.is_some() && stays {
         frame(&old, &new, before.as_deref().unwrap_or_default(), &after)
             .map_err(|problem| format!("{problem}:{}", shown()))?;
@@ -95,6 +104,25 @@ pub(super) fn compare(
     }
     looked.questions.push(question);
     Ok(())
+}
+
+/// Takes out of a text the comments that a blank line set apart above its first document; they must have outlived it.
+fn without_header(old: &Cut<'_>, after: &str) -> Result<String, String> {
+    let first = old
+        .documents
+        .first()
+        .filter(|first| first.separator.is_empty());
+    let lines = first.map_or("", |first| first.body).split_inclusive('\n');
+    let mut header: Vec<&str> = lines.take_while(|line| is_idle(line)).collect();
+    while header.pop_if(|line| !line.trim().is_empty()).is_some() {}
+    let header = header.concat();
+    if header.trim().is_empty() {
+        return Ok(after.to_owned());
+    }
+    match after.strip_prefix(&format!("{}{header}", old.mark)) {
+        Some(below) => Ok(format!("{}{below}", old.mark)),
+        None => Err(format!("its header is lost:\n{after}")),
+    }
 }
 
 /// Where a document stands.
