@@ -1092,3 +1092,28 @@ fn a_file_on_which_the_parser_panics_is_refused_with_its_line_and_without_noise(
     assert_eq!(json(&output)["folder"]["issues"][0]["line"], 10);
     assert!(!text(&output.stderr).contains("panicked"));
 }
+
+#[test]
+fn d22b_the_recipients_of_the_target_apply() {
+    let theirs = sealing::NewIdentity::generate().recipient().to_string();
+    let secret = APP.replace("ConfigMap", "Secret");
+    for (extracts, more, recipients) in [
+        (false, "", 1),
+        (false, "--age-identity key", 1),
+        (true, "--age-identity key", 2),
+        (true, "", 0),
+    ] {
+        let target = format!(
+            "apiVersion: configbutler.ai/v1alpha3\nkind: GitTarget\nmetadata: {{name: t}}\nspec:\n  path: apps\n  encryption:\n    age:\n      enabled: true\n      recipients: {{publicKeys: [{theirs}], extractFromSecret: {extracts}}}\n"
+        );
+        let dir = repository(&[("t.yaml", &target), ("key", &proof::rows::keyring::entry())]);
+        let words = format!("plan --target t.yaml --upsert - --write {more}");
+        let words: Vec<_> = words.split_whitespace().collect();
+        let output = run(dir.path(), &words, &secret);
+        assert_eq!(code(&output), if recipients == 0 { 3 } else { 0 });
+        let sealed = fs::read_to_string(dir.path().join("apps/team-a/secrets/app.sops.yaml"));
+        let sealed = sealed.unwrap_or_default();
+        assert_eq!(sealed.matches("recipient:").count(), recipients, "{sealed}");
+        assert_eq!(sealed.contains(&theirs), recipients > 0);
+    }
+}

@@ -51,14 +51,16 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
         .into());
     }
     let types = Types::read(&arguments.crds, &arguments.sensitive)?;
-    let policy = policy(arguments, &types)?;
+    let (file, path) = (arguments.target.as_deref(), arguments.path.as_deref());
+    let target = file.map(|file| target(file, path)).transpose()?;
+    let policy = policy(arguments, target.as_ref(), &types)?;
     let mut question = Question {
         intents: Vec::new(),
         refused: Vec::new(),
         left_out: Vec::new(),
         without_managers: 0,
         policy,
-        encryption: encryption(arguments)?,
+        encryption: encryption(arguments, target.as_ref())?,
         types,
     };
     for file in &arguments.upsert {
@@ -205,14 +207,11 @@ fn reason(left_out: &LeftOut) -> String {
     }
 }
 
-fn policy(arguments: &Plan, types: &Types) -> Result<Policy, Problem> {
+fn policy(arguments: &Plan, target: Option<&GitTarget>, types: &Types) -> Result<Policy, Problem> {
     let failed = |problems: Vec<manifests::placement::Problem>| {
         Problem::Input(problems.iter().map(ToString::to_string).collect())
     };
-    let path = arguments.path.as_deref();
-    let file = arguments.target.as_deref();
-    let target = file.map(|file| target(file, path)).transpose()?;
-    let (option, path) = match (path, &target) {
+    let (option, path) = match (arguments.path.as_deref(), target) {
         (Some(path), _) => ("--path", path),
         (None, Some(target)) => ("--target: spec.path", &*target.spec.path),
         (None, None) => {
@@ -230,8 +229,8 @@ fn policy(arguments: &Plan, types: &Types) -> Result<Policy, Problem> {
         policy.applier = Some(applier);
     }
     if let Some(target) = target {
-        policy.placement = git_target::placement(&target, types.sensitivity()).map_err(failed)?;
-        policy.prune = git_target::prune(&target);
+        policy.placement = git_target::placement(target, types.sensitivity()).map_err(failed)?;
+        policy.prune = git_target::prune(target);
         policy.serialize_namespace = target.spec.serialize_namespace;
         if let Some(namespace) = &target.metadata.namespace {
             let namespace = Namespace::new(namespace)
@@ -243,14 +242,29 @@ fn policy(arguments: &Plan, types: &Types) -> Result<Policy, Problem> {
 }
 
 /// Reads the keys. A recipient alone lets sensitive objects be encrypted (D57).
-fn encryption(arguments: &Plan) -> Result<Option<Encryption>, Problem> {
+fn encryption(arguments: &Plan, target: Option<&GitTarget>) -> Result<Option<Encryption>, Problem> {
     let mut encryption = Encryption::default();
     let mut identities = Identities::default();
     let mut problems = Vec::new();
-    for recipient in &arguments.age_recipient {
+    let asked = target
+        .and_then(|target| target.spec.encryption.as_ref()?.age.as_ref())
+        .filter(|age| age.enabled == Some(true))
+        .and_then(|age| age.recipients.as_ref());
+    let written = asked
+        .and_then(|asked| asked.public_keys.as_ref())
+        .into_iter()
+        .flatten();
+    let written = written
+        .filter(|key| !key.trim().is_empty())
+        .map(|key| ("--target: spec.encryption.age.recipients.publicKeys", key));
+    let given = arguments
+        .age_recipient
+        .iter()
+        .map(|key| ("--age-recipient", key));
+    for (option, recipient) in written.chain(given) {
         match recipient.trim().parse() {
             Ok(recipient) => drop(encryption.recipients.insert(recipient)),
-            Err(error) => problems.push(format!("--age-recipient: {error}")),
+            Err(error) => problems.push(format!("{option}: {error}")),
         }
     }
     for file in &arguments.age_identity {
@@ -262,8 +276,13 @@ fn encryption(arguments: &Plan) -> Result<Option<Encryption>, Problem> {
     if !problems.is_empty() {
         return Err(Problem::Input(problems));
     }
-    if encryption.recipients.is_empty() {
-        encryption.recipients = identities.recipients();
+    let extracts = asked.is_some_and(|asked| asked.extract_from_secret == Some(true));
+    if extracts && identities.is_empty() && arguments.age_recipient.is_empty() {
+        // Nothing stands in for the target's Secret, and a file for the others alone is one that its cluster cannot open.
+        return Ok(None);
+    }
+    if extracts || encryption.recipients.is_empty() {
+        encryption.recipients.extend(identities.recipients());
     }
     let is_wanted = !encryption.recipients.is_empty() || !identities.is_empty();
     encryption.identities = Arc::new(identities);
