@@ -633,3 +633,105 @@ fn d27_an_empty_list_that_comes_back_as_a_null_is_no_difference() {
     object["rules"] = Value::Null;
     assert_eq!(changes(text, object), [""; 0]);
 }
+
+/// Returns what changes in a document of a kind when its object has another `spec`.
+fn changes_of_spec((api_version, kind): (&str, &str), spec: &str, live: Value) -> Vec<String> {
+    let text = format!(
+        "apiVersion: {api_version}\nkind: {kind}\nmetadata: {{name: a, namespace: b}}\nspec:\n{spec}"
+    );
+    let mut object = manifests::yaml::values(&text).unwrap().remove(0);
+    object["spec"] = live;
+    changes(&text, object)
+}
+
+#[test]
+fn d27_a_job_states_what_keeps_it_a_work_queue_or_none() {
+    let job = |spec, live| changes_of_spec(("batch/v1", "Job"), spec, live);
+    let both = || json!({"suspend": true, "parallelism": 1, "completions": 1});
+    assert_eq!(job("  suspend: true\n", both()), [""; 0]);
+    assert_eq!(
+        job("  suspend: true\n  parallelism: 1\n", both()),
+        ["+  completions: 1"]
+    );
+    assert_eq!(
+        job(
+            "  suspend: true\n",
+            json!({"suspend": true, "parallelism": 1})
+        ),
+        ["+  parallelism: 1"]
+    );
+}
+
+#[test]
+fn d20_metadata_of_a_template_that_says_nothing_stays() {
+    for (metadata, lines) in [
+        ("{}", 0),
+        ("{labels: {}, creationTimestamp: null}", 0),
+        ("{labels: {a: b}}", 1),
+    ] {
+        let spec = format!("  template:\n    metadata: {metadata}\n    spec: {{hostname: a}}\n");
+        let live = json!({"template": {"spec": {"hostname": "a"}}});
+        assert_eq!(
+            changes_of_spec(("batch/v1", "Job"), &spec, live).len(),
+            lines,
+            "{metadata}"
+        );
+    }
+}
+
+#[test]
+fn d27_only_lists_of_resources_are_rounded() {
+    let quota = changes_of_spec(
+        ("v1", "ResourceQuota"),
+        "  hard: {cpu: 100u}\n",
+        json!({"hard": {"cpu": "1m"}}),
+    );
+    assert_eq!(quota, [""; 0]);
+    let autoscaler = changes_of_spec(
+        ("autoscaling/v2", "HorizontalPodAutoscaler"),
+        "  metrics:\n  - external:\n      target: {value: 100u}\n",
+        json!({"metrics": [{"external": {"target": {"value": "1m"}}}]}),
+    );
+    assert_eq!(
+        autoscaler,
+        ["-      target: {value: 100u}", "+      target: {value: 1m}"]
+    );
+}
+
+#[test]
+fn d27_what_takes_the_place_of_a_null_comes_without_defaults() {
+    let container = json!({"name": "a", "resources": {}, "terminationMessagePolicy": "File"});
+    let added = changes_of_spec(
+        ("v1", "Pod"),
+        "  initContainers:\n",
+        json!({"initContainers": [container]}),
+    );
+    assert!(
+        matches!(&added[..], [one] if one.ends_with("- name: a")),
+        "{added:?}"
+    );
+}
+
+#[test]
+fn d27_a_new_entry_of_a_map_is_written_although_it_has_the_default_value() {
+    let text = "apiVersion: example.com/v1\nkind: Shelf\nmetadata: {name: a}\nspec:\n  a: 2\n";
+    let mut object = manifests::yaml::values(text).unwrap().remove(0);
+    object["spec"]["b"] = json!(1);
+    let served = served(&object);
+    let catalog: TypeCatalog = [&served].into_iter().collect();
+    let mut policy = Policy::new(FolderPath::new("live").unwrap(), catalog);
+    let schema = json!({"properties": {"spec": {"additionalProperties": {"default": 1}}}});
+    policy.defaults.add_schema(&served.type_id, "v1", &schema);
+    let outcome = plan(
+        &files(text),
+        &[Intent::Upsert(desired(&object))],
+        &policy,
+        Mode::Apply,
+    );
+    assert!(
+        outcome
+            .diff(files(text).tree())
+            .unwrap()
+            .ends_with("+  b: 1\n")
+    );
+}

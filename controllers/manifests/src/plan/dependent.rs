@@ -46,6 +46,8 @@ pub fn depends(shape: &str, field: &str) -> bool {
 /// What the server or a controller puts into a field that is not given.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Filled {
+    /// Nothing, although the field has a default elsewhere.
+    Nothing,
     /// Exactly this.
     Value(Value),
     /// A map, of which each missing entry is filled in by itself.
@@ -133,19 +135,22 @@ impl Whole {
     }
 }
 
-/// Returns what fills a field that the document writes under its older name.
-pub(super) fn by_older_name(
+/// Returns what fills a field where that depends on which others the document states.
+pub(super) fn by_document(
     shape: &str,
     field: &str,
     held: &Map<String, Value>,
     live: &Map<String, Value>,
 ) -> Option<Filled> {
-    if (shape, field) != ("core.v1.PodSpec", "serviceAccountName")
-        || held.get("serviceAccount")?.as_str()?.is_empty()
-    {
-        return None;
+    let states = |key: &str| held.get(key).is_some_and(|own| !own.is_null() && own != "");
+    match (shape, field) {
+        // The older name of the same field.
+        ("core.v1.PodSpec", "serviceAccountName") if states("serviceAccount") => {
+            live.get("serviceAccount").cloned().map(Filled::Value)
+        }
+        ("batch.v1.JobSpec", "completions") if states("parallelism") => Some(Filled::Nothing),
+        _ => None,
     }
-    live.get("serviceAccount").cloned().map(Filled::Value)
 }
 
 fn core(shape: &str, field: &str, live: &Map<String, Value>) -> Option<Filled> {
@@ -211,6 +216,8 @@ fn job(shape: &str, field: &str, live: &Map<String, Value>) -> Option<Filled> {
         ("batch.v1.JobSpec", "backoffLimit") => json!(6),
         // Filled only together with `parallelism`.
         ("batch.v1.JobSpec", "completions") if *live.get("parallelism")? == 1 => json!(1),
+        // With neither of the two stated, a work queue would get `completions`.
+        ("batch.v1.JobSpec", "parallelism") if !has("completions") => return Some(Filled::Nothing),
         ("batch.v1.JobSpec", "podReplacementPolicy") if has("podFailurePolicy") => json!("Failed"),
         ("batch.v1.JobSpec", "podReplacementPolicy") => json!("TerminatingOrFailed"),
         _ => return None,

@@ -13,7 +13,7 @@ use super::defaults::Spelling;
 pub(super) fn means(held: &Value, live: &Value, spelling: Spelling) -> bool {
     match spelling {
         Spelling::Exact => false,
-        Spelling::Quantity => same_quantity(held, live),
+        Spelling::Quantity => quantity(held).is_some_and(|held| Some(held) == quantity(live)),
         Spelling::IntOrString => text(held).is_some_and(|held| Some(held) == text(live)),
         Spelling::Bytes => match (held, live) {
             (Value::String(held), Value::String(live)) => is_broken_up(held, live),
@@ -26,10 +26,7 @@ pub(super) fn means(held: &Value, live: &Value, spelling: Spelling) -> bool {
 pub(super) fn spelt_alike(value: &Value, spelling: Spelling) -> Option<Value> {
     let spelt = match spelling {
         Spelling::Exact => return None,
-        Spelling::Quantity => {
-            let quantity = Quantity::read(&text(value)?)?;
-            quantity.rounded_up_to_thousandths().0.to_string()
-        }
+        Spelling::Quantity => quantity(value)?.rounded_up_to_thousandths().0.to_string(),
         Spelling::IntOrString => text(value)?,
         Spelling::Bytes => {
             let text = value.as_str()?;
@@ -55,13 +52,13 @@ fn is_broken_up(held: &str, live: &str) -> bool {
         .eq(live.chars())
 }
 
-/// Compares two quantities. The server keeps no more than three decimal places of a resource and rounds up.
-fn same_quantity(held: &Value, live: &Value) -> bool {
-    let quantity = |value: &Value| text(value).and_then(|text| Quantity::read(&text));
-    match (quantity(held), quantity(live)) {
-        (Some(held), Some(live)) => held == live || held.rounded_up_to_thousandths() == live,
-        _ => false,
-    }
+/// Says whether `live` is `held` as a list of resources keeps it: rounded up to three decimal places.
+pub(super) fn is_rounded(held: &Value, live: &Value) -> bool {
+    quantity(held).is_some_and(|held| Some(held.rounded_up_to_thousandths()) == quantity(live))
+}
+
+fn quantity(value: &Value) -> Option<Quantity> {
+    Quantity::read(&text(value)?)
 }
 
 /// The value of a quantity in billionths, the finest that the server keeps.
@@ -177,7 +174,6 @@ mod tests {
             (json!("+2"), json!("2")),
             (json!(".5"), json!("500m")),
             (json!("1."), json!("1")),
-            (json!("0.0001"), json!("1m")),
             (json!("0.00000000001"), json!("1n")),
             (json!("-1k"), json!("-1000")),
             (json!("9223372036854775807"), json!("9223372036854775807")),
@@ -187,6 +183,7 @@ mod tests {
             assert!(!means(&held, &live, Spelling::Exact), "{held} {live}");
         }
         let different = [
+            (json!("0.0001"), json!("1m")),
             (json!("1"), json!("1m")),
             (json!("1G"), json!("1Gi")),
             (json!("x"), json!("x1")),

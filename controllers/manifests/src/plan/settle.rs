@@ -9,8 +9,8 @@ use model::ServedType;
 use serde_json::{Map, Value};
 
 use super::defaults::{Defaults, Shape, Slot, Spelling};
-use super::dependent::{Filled, Whole, by_older_name};
-use super::equivalent::{means, spelt_alike};
+use super::dependent::{Filled, Whole, by_document};
+use super::equivalent::{is_rounded, means, spelt_alike};
 use crate::yaml;
 
 /// Maps that the server drops when they are empty, where nothing is known of the type. Other empty mappings may
@@ -40,6 +40,8 @@ pub(super) struct Place<'a> {
     /// Whether the server stores what it is given, as of a custom kind outside of its metadata: it makes no null and
     /// drops nothing for being empty (decision 19).
     is_verbatim: bool,
+    /// Whether this is an entry of a map whose keys are free.
+    is_entry: bool,
 }
 
 impl<'a> Place<'a> {
@@ -47,6 +49,7 @@ impl<'a> Place<'a> {
         Self {
             whole,
             slot: None,
+            is_entry: false,
             shape: defaults.of(served),
             is_verbatim: Defaults::is_custom(&served.type_id),
         }
@@ -56,6 +59,7 @@ impl<'a> Place<'a> {
         Self {
             slot,
             shape: slot.and_then(|slot| slot.below.as_deref()),
+            is_entry: false,
             ..self
         }
     }
@@ -63,6 +67,9 @@ impl<'a> Place<'a> {
     pub(super) fn field(self, key: &str) -> Self {
         Self {
             is_verbatim: self.is_verbatim && key != "metadata",
+            is_entry: self
+                .shape
+                .is_some_and(|shape| !shape.fields.contains_key(key)),
             ..self.at(self.shape.and_then(|shape| shape.field(key)))
         }
     }
@@ -79,15 +86,18 @@ impl<'a> Place<'a> {
         live: &Map<String, Value>,
     ) -> Option<Filled> {
         let shape = &self.shape?.name;
-        held.and_then(|held| by_older_name(shape, key, held, live))
+        held.and_then(|held| by_document(shape, key, held, live))
             .or_else(|| self.whole.fills(shape, key, live))
     }
 
     /// Says whether the server puts exactly this where nothing is given.
     fn is_filled(self, key: &str, live: &Value, depends: Option<&Filled>) -> bool {
-        let slot = self.field(key).slot;
+        let field = self.field(key);
+        // The server makes up no key of a map, whatever default its entries have.
+        let slot = field.slot.filter(|_| !field.is_entry);
         let default = match depends {
             Some(Filled::Anything) => return true,
+            Some(Filled::Nothing) => None,
             Some(Filled::Value(value)) => Some(value),
             _ => slot.and_then(|slot| slot.default.as_ref()),
         };
@@ -136,8 +146,12 @@ pub(super) fn settle(document: &Value, value: &mut Value, place: Place<'_>) {
         }
         (Value::Array(held), Value::Array(items)) => settle_items(held, items, place.item()),
         (held, live) => {
-            if means(held, live, place.spelling()) {
+            let spelling = place.spelling();
+            let is_resource = place.is_entry && spelling == Spelling::Quantity;
+            if means(held, live, spelling) || (is_resource && is_rounded(held, live)) {
                 *value = held.clone();
+            } else {
+                strip(value, place);
             }
         }
     }
@@ -309,6 +323,10 @@ fn without_additions(
 fn means_nothing(key: &str, held: &Value, place: Place<'_>) -> bool {
     let by_its_name = match held {
         Value::Array(items) => items.is_empty(),
+        // Sanitising takes the metadata of a template away when nothing of a person is left in it.
+        Value::Object(map) if key == "metadata" => map
+            .iter()
+            .all(|(key, held)| means_nothing(key, held, place.field(key))),
         Value::Object(map) => map.is_empty() && DROPPED_WHEN_EMPTY.contains(&key),
         _ => false,
     };
