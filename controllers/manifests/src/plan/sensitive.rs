@@ -160,7 +160,26 @@ fn keep_string_data(before: &Value, after: &mut Value) {
         }
         if data.is_empty() && both.is_none() {
             drop(after.as_object_mut().and_then(|map| map.remove("data")));
+        } else if data.is_empty() && both == Some(&Value::Null) {
+            after["data"] = Value::Null;
         }
     }
     after["stringData"] = Value::Object(kept);
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn d22c_empty_data_beside_string_data_stays_as_it_is_written() {
+        for data in [Value::Null, json!({})] {
+            let held = json!({"data": data, "stringData": {"a": "x"}});
+            let mut live = json!({"data": {"a": "eA=="}});
+            keep_string_data(&held, &mut live);
+            assert_eq!(live, held);
+        }
+    }
 }
