@@ -1117,3 +1117,15 @@ fn d22b_the_recipients_of_the_target_apply() {
         assert_eq!(sealed.contains(&theirs), recipients > 0);
     }
 }
+
+#[test]
+fn d53_an_object_that_is_there_and_left_out_keeps_its_document() {
+    let owner = "metadata:\n  ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: a, uid: u, controller: true}]\n";
+    let dir = repository(&[("apps/x.yaml", APP), ("gone.yaml", APP)]);
+    let words: Vec<_> = "plan --path apps --upsert - --remove gone.yaml -o json"
+        .split(' ')
+        .collect();
+    let report = json(&run(dir.path(), &words, &APP.replace("metadata:\n", owner)));
+    assert_eq!(report["leftOut"][0]["name"], "app", "{report}");
+    assert!(report["edits"][0].is_null(), "{report}");
+}

@@ -1,5 +1,6 @@
 //! What `plan` is asked: the intents, the target's settings and the keys, read from the options and checked.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -63,10 +64,15 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
         encryption: encryption(arguments, target.as_ref())?,
         types,
     };
+    let mut protected = BTreeSet::new();
     for file in &arguments.upsert {
         for object in read_live_objects(file)? {
             match question.given(object) {
                 Given::Desired(object) => question.intents.push(Intent::Upsert(object)),
+                Given::LeftOut(id, object, why) if why.protects_document() => {
+                    protected.extend(id.clone());
+                    question.leave_out(id, object, reason(&why));
+                }
                 other => question.set_aside(other),
             }
         }
@@ -75,6 +81,8 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
     for file in &arguments.remove {
         for object in read_live_objects(file)? {
             match question.types.identity(&object) {
+                // That an object is there wins (D53), also where it is left out.
+                Ok(id) if protected.contains(&id) => {}
                 Ok(id) => question.remove(id, object),
                 Err(problem) => problems.push(format!("{}: {problem}", file.display())),
             }
