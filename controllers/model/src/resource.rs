@@ -161,7 +161,9 @@ impl Sensitivity {
             let text = entry.trim().to_lowercase();
             let (group, resource) = text.split_once('/').unwrap_or(("", &text));
             let grouped = text.contains('/');
-            if resource.is_empty() || resource.contains('/') || (grouped && group.is_empty()) {
+            // As `byType`, people and kubectl write types: taken as they are, these would protect nothing.
+            let is_no_group = grouped && ["", "v1", "core"].contains(&group);
+            if resource.is_empty() || resource.contains(['/', '.']) || is_no_group {
                 bad.push(entry.to_owned());
             } else {
                 additional.insert(TypeId::new(group, resource));
@@ -200,6 +202,15 @@ impl Sensitivity {
         misnamed.into_iter().collect()
     }
 
+    /// Returns the entries that name none of these types, and so protect nothing.
+    pub fn unserved<'a>(&self, served: impl IntoIterator<Item = &'a TypeId>) -> BTreeSet<TypeId> {
+        let mut unserved = self.additional.clone();
+        for type_id in served {
+            unserved.remove(type_id);
+        }
+        unserved
+    }
+
     /// Says whether objects of the type must be encrypted.
     pub fn is_sensitive(&self, type_id: &TypeId) -> bool {
         (type_id.group.is_empty() && &*type_id.resource == "secrets")
@@ -210,6 +221,19 @@ impl Sensitivity {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn b089_an_entry_that_would_protect_nothing_is_found() {
+        let wrong = ["v1/configmaps", "core/configmaps", "widgets.example.com"];
+        assert_eq!(Sensitivity::parse(wrong).unwrap_err(), wrong);
+        let sensitivity =
+            Sensitivity::parse(["example.com/widgets", "exmaple.com/tokens"]).unwrap();
+        let served = ["widgets", "tokens"].map(|resource| TypeId::new("example.com", resource));
+        assert_eq!(
+            sensitivity.unserved(&served),
+            [TypeId::new("exmaple.com", "tokens")].into()
+        );
+    }
 
     #[test]
     fn sensitive_types_match_without_version_and_letter_case() {

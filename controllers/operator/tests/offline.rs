@@ -609,6 +609,8 @@ fn a_sensitive_type_that_does_not_exist_is_refused() {
         ("ConfigMap", "the resource is called configmaps"),
         ("configmap", "the resource is called configmaps"),
         ("example.com/Widget", "widgets.example.com"),
+        ("v1/configmaps", "v1/configmaps"),
+        ("exmaple.com/widgets", "widgets.exmaple.com is not known"),
         ("cofigmaps", "the type cofigmaps is not known"),
         ("apps/configmaps", "configmaps.apps is not known"),
     ] {

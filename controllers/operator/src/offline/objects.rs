@@ -82,15 +82,21 @@ impl Types {
     }
 
     /// Refuses a sensitive type that does not exist, since what was meant would be written in plain text. The types
-    /// of a group that nobody has defined cannot be judged, and none of their objects is planned either.
+    /// of a group that nobody has defined cannot be judged, unless a plain type has their name: then the group may be
+    /// misspelt.
     fn check_sensitivity(&self) -> Result<(), Problem> {
         let misnamed = self.sensitivity.misnamed(&self.served);
         let is_of_known_group =
             |id: &TypeId| self.served.iter().any(|it| it.type_id.group == id.group);
-        let is_known = |id: &TypeId| self.served.iter().any(|it| it.type_id == *id);
-        let types = self.sensitivity.types().into_iter();
-        let problems: Vec<String> = types
-            .filter(|id| is_of_known_group(id) && !is_known(id))
+        let has_plain_namesake = |id: &TypeId| {
+            let mut plain = self.served.iter().filter(|it| !it.sensitive);
+            plain.any(|it| it.type_id.resource == id.resource)
+        };
+        let problems: Vec<String> = self
+            .sensitivity
+            .unserved(self.served.iter().map(|it| &it.type_id))
+            .into_iter()
+            .filter(|id| is_of_known_group(id) || has_plain_namesake(id))
             .map(|id| {
                 let meant = misnamed.iter().find(|(written, _)| *written == id);
                 let advice = match meant {

@@ -141,12 +141,29 @@ impl State {
         if self.catalog.as_ref() == Some(&catalog) {
             return false;
         }
+        self.warn_of_unserved(&catalog);
         self.generation += 1;
         for target in self.targets.values_mut() {
             target.plan = Some(plan::resolve(&target.declaration.rules, &catalog));
         }
         self.catalog = Some(catalog);
         true
+    }
+
+    /// Tells once of each sensitive type that the cluster does not serve: it may come later, or be a typo (B089).
+    fn warn_of_unserved(&self, catalog: &Catalog) {
+        let unserved = |catalog: &Catalog| {
+            let served = catalog.types().map(|(type_id, _)| type_id);
+            self.policy.sensitivity.unserved(served)
+        };
+        let told = self.catalog.as_ref().map(unserved).unwrap_or_default();
+        for type_id in unserved(catalog).difference(&told) {
+            tracing::warn!(
+                resource = %type_id,
+                "--additional-sensitive-resources names a type that the cluster does not serve; if it is misspelt, \
+                 what was meant is written in plain text"
+            );
+        }
     }
 
     /// Takes in a failure of discovery, which changes no type. Returns when to ask again at the latest.
