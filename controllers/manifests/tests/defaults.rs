@@ -735,3 +735,20 @@ fn d27_a_new_entry_of_a_map_is_written_although_it_has_the_default_value() {
             .ends_with("+  b: 1\n")
     );
 }
+
+#[test]
+fn ed_8_a_port_without_a_name_keeps_its_comments_when_its_number_changes() {
+    let live = json!({"ports": [{"port": 81, "protocol": "TCP", "targetPort": 80}]});
+    assert_eq!(
+        changes_of_spec(
+            ("v1", "Service"),
+            "  ports:\n  # web\n  - port: 80 # public\n",
+            live
+        ),
+        [
+            "-  - port: 80 # public",
+            "+  - port: 81 # public",
+            "+    targetPort: 80"
+        ]
+    );
+}

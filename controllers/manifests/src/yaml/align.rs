@@ -102,7 +102,7 @@ pub(crate) fn merge_key(old: &[Value], new: &[Value]) -> Option<&'static str> {
 
 /// Says whether two mappings have at least half of their fields in common, or are one field each with the same name: a
 /// renamed container that keeps most of its fields may be the old one, two items that merely share a kind of key may
-/// not.
+/// not. So may one that grew and lost no key and no value: a port whose old number is its `targetPort` now.
 pub(crate) fn is_similar(old: &Value, new: &Value) -> bool {
     let (Value::Object(old), Value::Object(new)) = (old, new) else {
         return false;
@@ -112,7 +112,10 @@ pub(crate) fn is_similar(old: &Value, new: &Value) -> bool {
         .iter()
         .filter(|(key, value)| new.get(*key).is_some_and(|other| same(value, other)))
         .count();
-    equal * 2 >= longer || longer == 1 && old.keys().eq(new.keys())
+    let is_kept =
+        |(key, value)| new.contains_key(key) && new.values().any(|other| same(value, other));
+    let grew = || (1..new.len()).contains(&old.len()) && old.iter().all(is_kept);
+    equal * 2 >= longer || (longer == 1 && old.keys().eq(new.keys())) || grew()
 }
 
 /// Two lists, and what tells their items apart.
