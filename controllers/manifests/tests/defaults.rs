@@ -752,3 +752,59 @@ fn ed_8_a_port_without_a_name_keeps_its_comments_when_its_number_changes() {
         ]
     );
 }
+
+#[test]
+fn d27_either_name_of_the_source_of_a_claim_fills_the_other() {
+    let source = json!({"apiGroup": null, "kind": "PersistentVolumeClaim", "name": "s"});
+    for key in ["dataSource", "dataSourceRef"] {
+        let spec = format!("  {key}: {{kind: PersistentVolumeClaim, name: s}}\n");
+        let live = json!({"dataSource": source, "dataSourceRef": source});
+        assert_eq!(
+            changes_of_spec(("v1", "PersistentVolumeClaim"), &spec, live),
+            [""; 0]
+        );
+    }
+}
+
+#[test]
+fn d27_a_default_that_a_person_changed_to_is_written_where_the_document_would_hide_it() {
+    let volume = |spec| {
+        changes_of_spec(
+            ("v1", "Pod"),
+            spec,
+            json!({"volumes": [{"name": "v", "emptyDir": {}}]}),
+        )
+    };
+    assert_eq!(volume("  volumes:\n  - name: v\n"), [""; 0]);
+    assert_eq!(
+        volume("  volumes:\n  - name: v\n    configMap: {name: c}\n"),
+        ["-    configMap: {name: c}", "+    emptyDir: {}"]
+    );
+    let live = json!({"replicas": 2, "updateStrategy": {"type": "RollingUpdate"}});
+    assert_eq!(
+        changes_of_spec(("apps/v1", "StatefulSet"), "  replicas: 2\n", live),
+        ["+  updateStrategy:", "+    type: RollingUpdate"]
+    );
+}
+
+#[test]
+fn d27_empty_bytes_and_empty_labels_count_as_not_given() {
+    let kind = ("apiextensions.k8s.io/v1", "CustomResourceDefinition");
+    let spec = "  conversion: {webhook: {clientConfig: {url: u, caBundle: ''}}}\n";
+    let live = json!({"conversion": {"webhook": {"clientConfig": {"url": "u"}}}});
+    assert_eq!(changes_of_spec(kind, spec, live), [""; 0]);
+    let text = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: a, labels: {}}\nspec: {template: {metadata: {labels: {a: b}}}}\n";
+    let mut job = manifests::yaml::values(text).unwrap().remove(0);
+    job["metadata"]["labels"] = json!({"a": "b"});
+    assert_eq!(changes(text, job), [""; 0]);
+}
+
+#[test]
+fn d27_what_a_custom_kind_calls_metadata_holds_values_too() {
+    let spec = "  metadata:\n    a: 1\n    labels: {}\n    topics: []\n";
+    let live = json!({"metadata": {"a": 1}});
+    assert_eq!(
+        changes_of_spec(("example.com/v1", "Release"), spec, live),
+        ["-    topics: []"]
+    );
+}

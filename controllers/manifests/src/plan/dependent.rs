@@ -148,6 +148,12 @@ pub(super) fn by_document(
         ("core.v1.PodSpec", "serviceAccountName") if states("serviceAccount") => {
             live.get("serviceAccount").cloned().map(Filled::Value)
         }
+        ("core.v1.PersistentVolumeClaimSpec", "dataSourceRef") if states("dataSource") => {
+            live.get("dataSource").cloned().map(Filled::Value)
+        }
+        ("core.v1.PersistentVolumeClaimSpec", "dataSource") if states("dataSourceRef") => {
+            live.get("dataSourceRef").cloned().map(Filled::Value)
+        }
         ("batch.v1.JobSpec", "completions") if states("parallelism") => Some(Filled::Nothing),
         _ => None,
     }
@@ -190,6 +196,10 @@ fn other_groups(shape: &str, field: &str, live: &Map<String, Value>) -> Option<F
         }
         ("apiextensions.v1.CustomResourceDefinitionNames", "singular") => {
             json!(live.get("kind")?.as_str()?.to_lowercase())
+        }
+        // Where it is not stated, `rollingUpdate` comes with it.
+        ("apps.v1.StatefulSetUpdateStrategy", "type") if !live.contains_key("rollingUpdate") => {
+            return Some(Filled::Nothing);
         }
         ("networking.v1.NetworkPolicySpec", "policyTypes") if live.contains_key("egress") => {
             json!(["Ingress", "Egress"])

@@ -27,9 +27,12 @@ const DROPPED_WHEN_EMPTY: [&str; 9] = [
     "stringData",
 ];
 
-/// Defaults that say which kind of thing something is. Where the thing is new they are written, because a
-/// reader could not know.
+/// Defaults that say which kind of thing something is. Where the thing is new, or was of another kind, they are
+/// written, because a reader could not know.
 const CHOICES: [&str; 1] = ["emptyDir"];
+
+/// What of the metadata of a custom kind, and of objects inside it, the server treats as it does in every kind.
+const TYPED_METADATA: [&str; 4] = ["annotations", "finalizers", "labels", "ownerReferences"];
 
 /// Where the walk is, and what is known there.
 #[derive(Clone, Copy)]
@@ -42,6 +45,7 @@ pub(super) struct Place<'a> {
     is_verbatim: bool,
     /// Whether this is an entry of a map whose keys are free.
     is_entry: bool,
+    is_metadata: bool,
 }
 
 impl<'a> Place<'a> {
@@ -49,6 +53,7 @@ impl<'a> Place<'a> {
         Self {
             whole,
             slot: None,
+            is_metadata: false,
             is_entry: false,
             shape: defaults.of(served),
             is_verbatim: Defaults::is_custom(&served.type_id),
@@ -60,13 +65,15 @@ impl<'a> Place<'a> {
             slot,
             shape: slot.and_then(|slot| slot.below.as_deref()),
             is_entry: false,
+            is_metadata: false,
             ..self
         }
     }
 
     pub(super) fn field(self, key: &str) -> Self {
         Self {
-            is_verbatim: self.is_verbatim && key != "metadata",
+            is_verbatim: self.is_verbatim && !(self.is_metadata && TYPED_METADATA.contains(&key)),
+            is_metadata: key == "metadata",
             is_entry: self
                 .shape
                 .is_some_and(|shape| !shape.fields.contains_key(key)),
@@ -112,7 +119,9 @@ impl<'a> Place<'a> {
             Value::Null => true,
             Value::Bool(held) => dropped && !held,
             Value::Number(held) => dropped && held.as_f64() == Some(0.0),
-            Value::String(held) => dropped && held.is_empty(),
+            Value::String(held) => {
+                (dropped || self.spelling() == Spelling::Bytes && !self.is_entry) && held.is_empty()
+            }
             Value::Array(items) => dropped && items.is_empty(),
             Value::Object(map) => dropped && map.is_empty(),
         }
@@ -238,7 +247,8 @@ fn take_out(held: Option<&Map<String, Value>>, map: &mut Map<String, Value>, pla
     let mut changed: Vec<(String, Option<Value>)> = Vec::new();
     for (key, live) in map.iter() {
         let own = held.and_then(|held| held.get(key));
-        let is_new_choice = held.is_none() && CHOICES.contains(&key.as_str());
+        let is_new_choice =
+            CHOICES.contains(&key.as_str()) && held.is_none_or(|held| loses_field(held, map));
         let depends = place.depends(key, held, map);
         let left = match (own, depends) {
             (own, Some(Filled::Kept)) => own.cloned(),
@@ -268,6 +278,11 @@ fn take_out(held: Option<&Map<String, Value>>, map: &mut Map<String, Value>, pla
             None => map.remove(&key),
         };
     }
+}
+
+fn loses_field(held: &Map<String, Value>, live: &Map<String, Value>) -> bool {
+    held.iter()
+        .any(|(key, own)| !own.is_null() && !live.contains_key(key))
 }
 
 /// Returns a map without the entries that the server filled in; nothing when no other is left and the document
@@ -330,5 +345,5 @@ fn means_nothing(key: &str, held: &Value, place: Place<'_>) -> bool {
         Value::Object(map) => map.is_empty() && DROPPED_WHEN_EMPTY.contains(&key),
         _ => false,
     };
-    (by_its_name && !place.is_verbatim) || place.drops(held)
+    (by_its_name && (place.is_metadata || !place.is_verbatim)) || place.drops(held)
 }

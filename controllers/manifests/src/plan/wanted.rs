@@ -225,6 +225,9 @@ fn remove(value: &mut Value, path: &[&str]) {
 /// Some kinds without labels take those of their template.
 fn leave_mirrored_labels(document: &Value, value: &mut Value, desired: &DesiredObject) {
     let held = document.pointer("/metadata/labels");
+    let held = held
+        .and_then(Value::as_object)
+        .filter(|held| !held.is_empty());
     let mirrored = mirrored_labels(&desired.served().type_id, value);
     if held.is_none() && mirrored.is_some() && mirrored == value.pointer("/metadata/labels") {
         remove(value, &["metadata", "labels"]);
