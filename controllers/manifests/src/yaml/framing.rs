@@ -101,13 +101,14 @@ pub(crate) fn without_empty(text: &str) -> Option<String> {
     (super::values(&after).ok()? == kept).then_some(after)
 }
 
-/// Returns the comments at the top of a text that a blank line sets apart from what follows: they are about the file.
-fn header(body: &str) -> &str {
+/// Returns the comments at the top of a text that a blank line or a separator sets apart: they are about the file.
+pub(crate) fn header(body: &str) -> &str {
     let (mut at, mut end, mut has_comment) = (0, 0, false);
     for line in body.split_inclusive('\n') {
         at += line.len();
         match line.trim_start().chars().next() {
             Some('#') => has_comment = true,
+            Some(_) if has_comment && line.starts_with("---") => return &body[..at - line.len()],
             Some(_) => break,
             None if has_comment => end = at,
             None => {}

@@ -300,3 +300,21 @@ fn b077_two_namespaces_never_share_a_document_without_one() {
         assert_eq!(bed.text(&bed.paths()[0]), held);
     }
 }
+
+#[test]
+fn dl_5_a_file_whose_documents_are_all_replaced_keeps_its_header() {
+    let named = |name| {
+        format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n  namespace: demo\n")
+    };
+    for header in ["# licence\n\n", "# licence\n---\n"] {
+        let mut bed = Bed::new()
+            .placed([("v1/configmaps", "all.yaml")])
+            .with("apps/all.yaml", &format!("{header}{}", named("a")));
+        let id = crate::support::id("", "configmaps", "a");
+        bed.apply(&[manifests::Intent::Remove { id }, bed.upsert(&named("b"))]);
+        assert_eq!(
+            bed.text("apps/all.yaml"),
+            format!("# licence\n\n{}", named("b"))
+        );
+    }
+}
