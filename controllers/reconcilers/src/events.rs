@@ -12,10 +12,11 @@ use branch::Occurrence;
 use crds::{GitBranch, GitTarget};
 use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::{Patch, PatchParams, PostParams, Request};
 use kube::runtime::reflector::Store;
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{Api, Client, Resource};
 use model::{GitBranchKey, Uid};
+use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -274,9 +275,24 @@ impl EventWriter {
     }
 }
 
+/// All that is read of the answer to a new Event.
+#[derive(Deserialize)]
+struct Created {
+    metadata: Named,
+}
+
+#[derive(Deserialize)]
+struct Named {
+    name: String,
+}
+
 async fn create(api: &Api<Event>, instance: &str, news: &News) -> Result<String, kube::Error> {
     let event = event(news, instance, Time(jiff::Timestamp::now()));
-    Ok(api.create(&PostParams::default(), &event).await?.name_any())
+    let body = serde_json::to_vec(&event).map_err(kube::Error::SerdeError)?;
+    let request = Request::new(api.resource_url()).create(&PostParams::default(), body);
+    let request = request.map_err(kube::Error::BuildRequest)?;
+    let created: Created = api.clone().into_client().request(request).await?;
+    Ok(created.metadata.name)
 }
 
 async fn repeat(api: &Api<Event>, name: &str, count: i32) -> Result<(), kube::Error> {
