@@ -801,6 +801,12 @@ fn d27_empty_bytes_and_empty_labels_count_as_not_given() {
 
 #[test]
 fn d27_what_a_custom_kind_calls_metadata_holds_values_too() {
+    let list = changes_of_spec(
+        ("example.com/v1", "Release"),
+        "  a: 1\n  metadata: []\n",
+        json!({"a": 1}),
+    );
+    assert_eq!(list, ["-  metadata: []"]);
     let spec = "  metadata:\n    a: 1\n    labels: {}\n    topics: []\n";
     let live = json!({"metadata": {"a": 1}});
     assert_eq!(

@@ -112,16 +112,7 @@ pub(crate) fn apply(
     let edited = edit(before, documents, &mut work, &mut refused);
     let all_go = !documents.is_empty() && work.removals.len() == documents.len();
     let kept = if all_go {
-        // With a blank line, so that it is not taken for a comment of the document that comes.
-        let eol = if before.contains("\r\n") {
-            "\r\n"
-        } else {
-            "\n"
-        };
-        match yaml::header(before).trim_end() {
-            "" => String::new(),
-            header => format!("{header}{eol}{eol}"),
-        }
+        yaml::only_header(before)
     } else {
         remove(edited, documents, &mut work, &mut refused)
     };

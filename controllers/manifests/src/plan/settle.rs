@@ -339,11 +339,13 @@ fn means_nothing(key: &str, held: &Value, place: Place<'_>) -> bool {
     let by_its_name = match held {
         Value::Array(items) => items.is_empty(),
         // Sanitising takes the metadata of a template away when nothing of a person is left in it.
-        Value::Object(map) if key == "metadata" => map
-            .iter()
-            .all(|(key, held)| means_nothing(key, held, place.field(key))),
+        Value::Object(map) if place.is_metadata => {
+            return map
+                .iter()
+                .all(|(key, held)| means_nothing(key, held, place.field(key)));
+        }
         Value::Object(map) => map.is_empty() && DROPPED_WHEN_EMPTY.contains(&key),
         _ => false,
     };
-    (by_its_name && (place.is_metadata || !place.is_verbatim)) || place.drops(held)
+    (by_its_name && !place.is_verbatim) || place.drops(held)
 }

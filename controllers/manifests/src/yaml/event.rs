@@ -151,19 +151,15 @@ impl<'a> LibyamlEvents<'a> {
     /// Says where the parser panicked, which it does not tell. It is known to do so at a comma right behind a tag.
     fn gave_up(&self) -> SyntaxError {
         let rest = self.text.get(self.reached..).unwrap_or_default();
-        let ends_in_comma = |tag: &usize| {
-            let end = rest[*tag..]
-                .chars()
-                .find(|next| *next == ',' || next.is_whitespace());
-            end == Some(',')
-        };
-        match rest
-            .match_indices('!')
-            .map(|(at, _)| at)
-            .find(ends_in_comma)
-        {
-            Some(tag) => self.error(
-                self.reached + tag,
+        let mut ends = rest
+            .split_inclusive([',', ' ', '\t', '\n'])
+            .scan(0, |end, word| {
+                *end += word.len();
+                Some((*end, word))
+            });
+        match ends.find(|(_, word)| word.contains('!') && word.ends_with(',')) {
+            Some((end, _)) => self.error(
+                self.reached + end,
                 "a value inside braces or brackets begins with '!' and stands outside quotes",
             ),
             None => self.error(self.reached, "the parser gave up on it"),

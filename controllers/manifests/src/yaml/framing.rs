@@ -101,8 +101,17 @@ pub(crate) fn without_empty(text: &str) -> Option<String> {
     (super::values(&after).ok()? == kept).then_some(after)
 }
 
+/// Returns the header of a text with a blank line, so that it is not taken for a comment of a document that comes.
+pub(crate) fn only_header(text: &str) -> String {
+    let prepared = Prepared::new(text);
+    match header(&prepared.body).trim_end() {
+        "" => String::new(),
+        header => prepared.mark(format!("{header}{0}{0}", prepared.eol)),
+    }
+}
+
 /// Returns the comments at the top of a text that a blank line or a separator sets apart: they are about the file.
-pub(crate) fn header(body: &str) -> &str {
+fn header(body: &str) -> &str {
     let (mut at, mut end, mut has_comment) = (0, 0, false);
     for line in body.split_inclusive('\n') {
         at += line.len();
@@ -191,6 +200,14 @@ mod tests {
     #[test]
     fn md_5_a_text_whose_last_value_would_change_takes_no_document() {
         assert!(append("a: |\n  x", "b: 2\n").is_err());
+    }
+
+    #[test]
+    fn dl_5_a_header_alone_keeps_the_mark_and_the_line_ends() {
+        assert_eq!(
+            only_header("\u{feff}# a\r\n---\r\nb: 1"),
+            "\u{feff}# a\r\n\r\n"
+        );
     }
 
     #[test]

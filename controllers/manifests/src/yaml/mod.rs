@@ -39,7 +39,7 @@ pub use emit::canonical;
 pub(crate) use event::Style;
 pub use event::SyntaxError;
 pub use framing::{append, remove};
-pub(crate) use framing::{header, without_empty};
+pub(crate) use framing::{only_header, without_empty};
 pub(crate) use place::Way;
 pub use place::{FieldPath, Places, Step};
 pub(crate) use repair::{RepairKind, repairs};
