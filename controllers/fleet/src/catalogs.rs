@@ -36,11 +36,18 @@ struct Known {
 }
 
 impl Known {
-    fn of(view: Arc<TypeCatalogView>) -> Self {
-        let mut defaults = Defaults::builtin();
-        for kind in &view.schemas {
-            defaults.add_schema(&kind.type_id, &kind.version, &kind.schema);
-        }
+    /// Reads a view. Types come and go more often than schemas change, which are most of the work.
+    fn of(view: Arc<TypeCatalogView>, before: Option<&Self>) -> Self {
+        let defaults = match before {
+            Some(before) if before.view.schemas == view.schemas => before.defaults.clone(),
+            Some(_) | None => {
+                let mut defaults = Defaults::builtin();
+                for kind in &view.schemas {
+                    defaults.add_schema(&kind.type_id, &kind.version, &kind.schema);
+                }
+                defaults
+            }
+        };
         Self {
             types: Arc::new(view.types.iter().collect()),
             defaults,
@@ -64,7 +71,7 @@ impl CatalogsByTarget {
         if let Some(known) = known.filter(|known| Arc::ptr_eq(&known.view, &view)) {
             return Some(known.clone());
         }
-        let known = Known::of(view);
+        let known = Known::of(view, known);
         let mut read = BTreeMap::clone(&read);
         read.insert(target.clone(), known.clone());
         self.read.store(Arc::new(read));

@@ -43,6 +43,15 @@ impl TypeCatalog {
         self.groups.get(group)?.get(kind)
     }
 
+    /// Returns the kinds that another catalog does not know, or knows as something else.
+    pub(super) fn kinds_unlike<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a str> {
+        self.groups.iter().flat_map(move |(group, kinds)| {
+            let kinds = kinds.iter();
+            let unlike = kinds.filter(move |(kind, known)| other.find(group, kind) != Some(known));
+            unlike.map(|(kind, _)| kind.as_str())
+        })
+    }
+
     /// Says whether no type is known at all.
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty()

@@ -2,6 +2,7 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 use model::{
     Content, FileChange, FileEntry, FileTree, Files, FolderPath, ReadError, Refusal, RepoPath,
@@ -185,8 +186,9 @@ impl Folder {
         }
         self.texts.sweep();
         self.files = tree.files.clone();
-        if self.joining != *joining {
-            self.joining = joining.clone();
+        let joins_alike = self.joins_alike(joining);
+        self.joining = joining.clone();
+        if !joins_alike {
             self.join_all();
         }
         if let Err(error) = self.build(tree) {
@@ -399,6 +401,24 @@ impl Folder {
             self.disputed.remove(occupied.key());
             occupied.insert(Claimants::One(place));
         }
+    }
+
+    /// Says whether everything would be joined as it is. Kinds come and go with each definition that is installed in the
+    /// cluster, and few of them are in the folder.
+    pub(super) fn joins_alike(&self, joining: &Joining) -> bool {
+        if self.joining.namespace != joining.namespace {
+            return false;
+        }
+        let (old, new) = (&self.joining.catalog, &joining.catalog);
+        if Arc::ptr_eq(old, new) {
+            return true;
+        }
+        let changed: BTreeSet<&str> = old.kinds_unlike(new).chain(new.kinds_unlike(old)).collect();
+        // The kind of each document is among the texts; a build also makes objects that have no document here.
+        let mut built = self.renders().flat_map(|(_, render)| &render.objects);
+        changed.is_empty()
+            || !(changed.iter().any(|kind| self.texts.contains(kind))
+                || built.any(|object| changed.contains(object.id.kind.as_str())))
     }
 
     /// Joins every document anew, without reading a file.

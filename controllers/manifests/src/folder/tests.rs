@@ -527,3 +527,40 @@ fn sc_13_a_values_file_that_a_document_names_has_a_role() {
     let documents = folder.accept().unwrap().documents_of(&path).unwrap().len();
     assert_eq!(documents, 1);
 }
+
+#[test]
+fn another_catalog_concerns_a_folder_only_by_the_kinds_that_it_holds_or_builds() {
+    let widget = "apiVersion: example.com/v1\nkind: Widget\nmetadata:\n  name: w\n  namespace: a\n";
+    let with = |kind: &str, namespaced| {
+        let mut joining = joining();
+        let more = served("example.com", "widgets", kind, namespaced);
+        Arc::make_mut(&mut joining.catalog).insert(&more);
+        joining
+    };
+    let plain = vec![("live/w.yaml", regular(widget))];
+    let overlay = vec![
+        ("base/w.yaml", regular(widget)),
+        ("base/kustomization.yaml", regular("resources: [w.yaml]\n")),
+        ("live/kustomization.yaml", regular("resources: [../base]\n")),
+    ];
+    let objects = |folder: &Folder| {
+        let built = folder.builds.objects().map(|(id, _)| id);
+        let all = built.chain(folder.documents().filter_map(Document::id));
+        all.map(|id| id.namespace.is_some()).collect::<Vec<_>>()
+    };
+    for files in [plain, overlay] {
+        let mut folder = read(&files);
+        for (joining, is_alike, namespaced) in [
+            (with("Gadget", true), true, vec![]),
+            (with("Widget", true), false, vec![true]),
+            (with("Widget", true), true, vec![true]),
+            (with("Widget", false), false, vec![false]),
+            (joining(), false, vec![]),
+        ] {
+            assert_eq!(folder.joins_alike(&joining), is_alike);
+            folder.update(in_memory(&files).tree(), &joining).unwrap();
+            assert_eq!(objects(&folder), namespaced);
+            assert_eq!(*folder.joining(), joining);
+        }
+    }
+}

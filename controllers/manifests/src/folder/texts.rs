@@ -16,6 +16,11 @@ impl Texts {
         }
     }
 
+    /// Says whether a text was met and is not forgotten.
+    pub(crate) fn contains(&self, text: &str) -> bool {
+        self.0.contains(text)
+    }
+
     /// Forgets the texts that nothing else holds.
     pub(crate) fn sweep(&mut self) {
         self.0.retain(|text| Arc::strong_count(text) > 1);
