@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use model::{GitBranchKey, KubeProviderKey, TargetKey};
 use policy::status_floor::FLOOR;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::place::Place;
@@ -24,14 +25,22 @@ const GATHER_COUNTS: Duration = Duration::from_secs(5);
 /// Whom to wake, and how long each may wait.
 type WakesWithin = BTreeMap<Wake, Duration>;
 
-/// How long a view that changed is not looked at again, so that a branch that changes with every edit is looked at a few
-/// times in the time for which its wake is gathered.
+/// How long a busy view is not looked at again, so that a branch that changes with every edit is looked at a few times in
+/// the time for which its wake is gathered.
 const PAUSE: Duration = Duration::from_millis(250);
+
+/// After how many changes in a row a view is busy. One edit makes fewer, and waking from a pause costs more than to look at
+/// them all.
+const BUSY_AFTER: u32 = 8;
+
+/// How often a view has changed since it was last quiet.
+#[derive(Debug, Clone, Copy, Default)]
+struct Streak(u32);
 
 /// One reader that has been waited for.
 enum Changed {
-    Branch(GitBranchKey, Reader<BranchView>),
-    Source(KubeProviderKey, Reader<SourceView>),
+    Branch(GitBranchKey, Reader<BranchView>, Streak),
+    Source(KubeProviderKey, Reader<SourceView>, Streak),
     /// Its publisher is gone.
     Gone,
 }
@@ -54,13 +63,13 @@ pub(crate) async fn follow(
                     if live { break } else { return }
                 }
                 Some(changed) = waiting.next() => match changed {
-                    Changed::Branch(key, reader) => {
+                    Changed::Branch(key, reader, streak) => {
                         wake_all(&wakes, seen.take_branch(&key, reader.now())).await;
-                        waiting.push(wait_for_branch(key, reader, PAUSE));
+                        waiting.push(wait_for_branch(key, reader, streak));
                     }
-                    Changed::Source(key, reader) => {
+                    Changed::Source(key, reader, streak) => {
                         wake_all(&wakes, seen.take_source(&key, reader.now())).await;
-                        waiting.push(wait_for_source(key, reader, PAUSE));
+                        waiting.push(wait_for_source(key, reader, streak));
                     }
                     Changed::Gone => {}
                 },
@@ -79,42 +88,45 @@ fn wait_for_all(directory: &Directory) -> FuturesUnordered<BoxFuture<'static, Ch
     let branches = directory
         .branches
         .iter()
-        .map(|(key, entry)| wait_for_branch(key.clone(), entry.view.clone(), Duration::ZERO));
+        .map(|(key, entry)| wait_for_branch(key.clone(), entry.view.clone(), Streak::default()));
     let sources = directory
         .sources
         .iter()
-        .map(|(key, entry)| wait_for_source(key.clone(), entry.view.clone(), Duration::ZERO));
+        .map(|(key, entry)| wait_for_source(key.clone(), entry.view.clone(), Streak::default()));
     branches.chain(sources).collect()
 }
 
 fn wait_for_branch(
     key: GitBranchKey,
     mut reader: Reader<BranchView>,
-    pause: Duration,
+    streak: Streak,
 ) -> BoxFuture<'static, Changed> {
     Box::pin(async move {
-        tokio::time::sleep(pause).await;
-        if reader.changed().await {
-            Changed::Branch(key, reader)
-        } else {
-            Changed::Gone
-        }
+        let streak = next_change(&mut reader, streak).await;
+        streak.map_or(Changed::Gone, |streak| Changed::Branch(key, reader, streak))
     })
 }
 
 fn wait_for_source(
     key: KubeProviderKey,
     mut reader: Reader<SourceView>,
-    pause: Duration,
+    streak: Streak,
 ) -> BoxFuture<'static, Changed> {
     Box::pin(async move {
-        tokio::time::sleep(pause).await;
-        if reader.changed().await {
-            Changed::Source(key, reader)
-        } else {
-            Changed::Gone
-        }
+        let streak = next_change(&mut reader, streak).await;
+        streak.map_or(Changed::Gone, |streak| Changed::Source(key, reader, streak))
     })
+}
+
+/// Waits until a view is worth another look; `None` once its publisher is gone.
+async fn next_change<T>(reader: &mut Reader<T>, Streak(changes): Streak) -> Option<Streak> {
+    let since = Instant::now();
+    if changes >= BUSY_AFTER {
+        tokio::time::sleep(PAUSE).await;
+    }
+    let is_live = reader.changed().await;
+    let before = if since.elapsed() < GATHER { changes } else { 0 };
+    is_live.then_some(Streak(before.saturating_add(1)))
 }
 
 /// What was last seen of every actor, to tell which objects a change is about.
@@ -182,7 +194,10 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
     let before = before.map(|before| &before.targets);
     for (key, view) in &now.targets {
         let old = before.and_then(|before| before.get(key));
-        if all || old.is_none_or(|old| !is_same_but_for_counts(old, view)) {
+        if old.is_some_and(|old| old.last_commit != view.last_commit) {
+            // A push ends what there was to gather, and pushes keep their distance by themselves.
+            wakes.insert(target(key), Duration::ZERO);
+        } else if all || old.is_none_or(|old| !is_same_but_for_counts(old, view)) {
             wakes.insert(target(key), GATHER);
         } else if old != Some(view) {
             wakes.insert(target(key), GATHER_COUNTS);
@@ -316,6 +331,42 @@ mod tests {
         assert_eq!(within(7, 2), Some(GATHER_COUNTS));
         assert_eq!(within(2, 0), Some(GATHER));
         assert_eq!(within(2, 2), None);
+    }
+
+    #[test]
+    fn a_commit_wakes_its_target_at_once() {
+        let before = view(&[("a", 1), ("b", 0)]);
+        let mut now = view(&[("a", 0), ("b", 0)]);
+        let pushed = now.targets.get_mut(&TargetKey::from(&place("a"))).unwrap();
+        pushed.last_commit = Some(model::CommitId::new("1".repeat(40)).unwrap());
+        assert_eq!(
+            branch_wakes(&now.key, Some(&before), &now),
+            WakesWithin::from([(Wake::GitTarget(place("a")), Duration::ZERO)])
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_view_is_looked_at_with_pauses_only_while_it_is_busy() {
+        let publisher = board::Publisher::new(0);
+        let (mut reader, mut streak) = (publisher.reader(), Streak::default());
+        let mut delay_after = async |quiet| {
+            let (due, next) = (Instant::now() + quiet, *reader.now() + 1);
+            let change = async {
+                tokio::time::sleep_until(due).await;
+                publisher.set(next)
+            };
+            streak = tokio::join!(next_change(&mut reader, streak), change)
+                .0
+                .unwrap();
+            due.elapsed()
+        };
+        for _ in 0..BUSY_AFTER {
+            assert_eq!(delay_after(Duration::ZERO).await, Duration::ZERO);
+        }
+        assert_eq!(delay_after(Duration::ZERO).await, PAUSE);
+        assert_eq!(delay_after(Duration::ZERO).await, PAUSE);
+        assert_eq!(delay_after(GATHER).await, Duration::ZERO);
+        assert_eq!(delay_after(Duration::ZERO).await, Duration::ZERO);
     }
 
     #[test]

@@ -13,11 +13,16 @@ use crate::status::{self, Outcome};
 pub(super) async fn apply(
     context: &Context,
     observed: &Observed,
-    decision: Decision,
+    mut decision: Decision,
     memory: &mut Memory,
 ) -> Result<Next, Failure> {
     let object = observed.subject.object.as_ref();
-    let before = object.status.clone().unwrap_or_default();
+    let mut before = object.status.clone().unwrap_or_default();
+    if before.conditions == decision.status.conditions {
+        // They are most of a status, a commit leaves them as they are, and only what differs is written or told.
+        before.conditions.clear();
+        decision.status.conditions.clear();
+    }
     let api: Api<crds::GitTarget> = context.api(&observed.subject.place);
     let outcome = status::write(&api, object, &before, &decision.status).await?;
     if outcome == Outcome::Written {
