@@ -299,7 +299,9 @@ fn build_client(endpoint: &Endpoint, tls: bool) -> Result<reqwest::Client, Remot
         .http1_only()
         .tcp_nodelay(true)
         .pool_idle_timeout(KEEP_IDLE)
-        .pool_max_idle_per_host(1)
+        // A request may follow an answer before its connection is back in the pool, and then opens another. With room
+        // for one only, that would be a handshake for nothing each time.
+        .pool_max_idle_per_host(2)
         .connect_timeout(endpoint.limits.connect_timeout);
     if endpoint.proxy == ProxyPolicy::Direct {
         builder = builder.no_proxy();

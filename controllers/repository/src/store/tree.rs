@@ -11,6 +11,7 @@ use gix::ObjectId;
 use gix::bstr::{BStr, BString};
 use gix::objs::tree::{EntryMode, EntryRef, name_order};
 use gix::objs::{Kind, TreeRefIter};
+use sha1::{Digest as _, Sha1};
 
 use super::delta::Delta;
 
@@ -84,11 +85,16 @@ impl Tree {
 
     /// Computes what Git names it by.
     pub(super) fn id(&self) -> gix::Result<ObjectId> {
+        let header = gix::objs::encode::loose_header(Kind::Tree, self.len() as u64);
+        if self.hash == gix::hash::Kind::Sha1 && self.chunks.len() > 1 {
+            // To look for a forged collision takes longer than the hash itself. It is done when a tree is read from a
+            // pack: by our store for the one that this is made from, and by the remote and our store for this one.
+            let mut hasher = Sha1::new_with_prefix(&header);
+            self.chunks.iter().for_each(|chunk| hasher.update(chunk));
+            return Ok(ObjectId::Sha1(hasher.finalize().into()));
+        }
         let mut hasher = gix::hash::hasher(self.hash);
-        hasher.update(&gix::objs::encode::loose_header(
-            Kind::Tree,
-            self.len() as u64,
-        ));
+        hasher.update(&header);
         self.chunks.iter().for_each(|chunk| hasher.update(chunk));
         hasher.try_finalize()
     }
