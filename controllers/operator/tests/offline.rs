@@ -1051,6 +1051,53 @@ fn ro_3_ro_4_a_value_of_a_secret_that_the_build_overrides_is_refused() {
 }
 
 #[test]
+fn ro_3_a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_lands() {
+    let secret = |metadata: &str, content: &str| {
+        format!(
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a{metadata}}}\n{content}\n"
+        )
+    };
+    let dir = repository(&[
+        (
+            "apps/kustomization.yaml",
+            "resources: [db.yaml]\npatches: [{path: p.yaml}]\n",
+        ),
+        ("apps/db.yaml", &secret("", "data: {own: YQ==, gone: YQ==}")),
+        (
+            "apps/p.yaml",
+            &secret(", labels: {old: null}", "data: {gone: null, never: null}"),
+        ),
+        ("key", &proof::rows::keyring::entry()),
+    ]);
+    let words = "plan --path apps --upsert - --age-identity key --write -o json";
+    let words: Vec<_> = words.split(' ').collect();
+    let plan = |metadata, key: &str| {
+        let live = secret(metadata, &format!("data: {{own: YQ==, {key}: aHVudGVy}}"));
+        json(&run(dir.path(), &words, &live))
+    };
+    // The document is plain in the first round and sealed in the second.
+    for new in ["first", "second"] {
+        for (metadata, key, field) in [
+            ("", "gone", "data.gone"),
+            ("", "never", "data.never"),
+            (", labels: {old: x}", new, "metadata.labels.old"),
+        ] {
+            let report = plan(metadata, key);
+            assert_eq!(report["refusals"][0]["field"], field, "{report}");
+            assert!(report["edits"][0].is_null(), "{report}");
+            let told = report.to_string();
+            assert!(
+                !told.contains("aHVudGVy") && !told.contains("hunter"),
+                "{told}"
+            );
+        }
+        let report = plan(", labels: {new: x}", new);
+        assert!(report["refusals"][0].is_null(), "{report}");
+        assert!(!report["edits"][0].is_null(), "{report}");
+    }
+}
+
+#[test]
 fn d56_a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
     let secret = |content: &str| {
         format!(

@@ -5,7 +5,7 @@
 //! encrypts through `sealing` only.
 //!
 //! Reading order: [`Intent`] and [`Outcome`] are the two ends, [`Policy`] is the frame; `wishes` makes one wish of
-//! all that the intents say about an object, `planner` turns wishes into work on files, with `sealed` (what is
+//! all that the intents say about an object, `planner` turns wishes into work on files, with `sealed` and `erased` (what is
 //! sensitive), `place` (new documents), `built` (objects that builds make) and `absent` (those without a document);
 //! `wanted` says what a document should hold (with `defaults`, `dependent` and `equivalent`, which `settle` walks
 //! with), `edits` makes the text, `check` reads it once more, `structure` lists what comes and goes and builds again,
@@ -21,6 +21,7 @@ pub mod defaults;
 mod dependent;
 mod edits;
 mod equivalent;
+mod erased;
 mod explain;
 mod intent;
 mod outcome;

@@ -144,6 +144,11 @@ impl<'a, 's> Planner<'a, 's> {
             {
                 return Ok(Some(Decision::refused(refusal)));
             }
+            if let Some(document) = document.filter(|_| self.sealing.is_some())
+                && let Some(refusal) = self.refuse_erased(id, document, object)?
+            {
+                return Ok(Some(Decision::refused(refusal)));
+            }
             return match document {
                 _ if self.sealing.is_none() => {
                     Ok(Some(Decision::refused(refuse::sensitive(id, document))))

@@ -346,6 +346,20 @@ pub(crate) fn not_verified(kustomization: &RepoPath, problem: String) -> Refusal
     )
 }
 
+/// A patch takes away a field that an object has (RO-3).
+pub(crate) fn erased(kustomization: &RepoPath, field: &FieldPath) -> Refusal {
+    let mut refusal = of_build(
+        IssueKind::KustomizeRenderRefused,
+        kustomization,
+        format!("{field} is removed or cut short by a patch, which no live change edits"),
+        "change the patch by hand",
+    );
+    if let Some(at) = &mut refusal.at {
+        at.field = Some(field.to_string());
+    }
+    refusal
+}
+
 /// Another build would change with the edit (A4.3).
 pub(crate) fn fan_in(kustomization: &RepoPath) -> Refusal {
     of_build(

@@ -1,0 +1,112 @@
+//! Fields of a sensitive object that a patch takes away whatever its document says (RO-3).
+//!
+//! What a patch removes leaves no trace in a build, and sealed documents are not built again (SE-6). So where an object has
+//! a field that its build lacks, a stand-in is built that has the object's fields and none of its values.
+
+use model::{DesiredObject, ReadError, Refusal, ResourceId};
+use serde_json::Value;
+
+use super::built::Changes;
+use super::planner::Planner;
+use super::{refuse, sensitive};
+use crate::folder::Document;
+use crate::yaml::{self, FieldPath};
+
+impl Planner<'_, '_> {
+    /// Refuses a sensitive object with a field that would not come out of a build.
+    pub(super) fn refuse_erased(
+        &mut self,
+        id: &ResourceId,
+        document: &Document,
+        object: &DesiredObject,
+    ) -> Result<Option<Refusal>, ReadError> {
+        let folder = self.folder;
+        let graph = folder.graph();
+        let mut readers = graph.folders().filter_map(|folder| graph.get(folder));
+        if readers.all(|reader| reader.patches.is_empty()) {
+            return Ok(None);
+        }
+        for made in folder.made(id) {
+            let open = self.texts.open(&document.path)?;
+            let (Some((_, rendered)), Some(held)) =
+                (folder.object(made), open.values.get(document.index))
+            else {
+                continue;
+            };
+            let built = rendered.node.to_value();
+            let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
+            let stand_in = stand_in(held, wanted);
+            if first_missing(&stand_in, &built).is_none() {
+                continue;
+            }
+            let mut values = open.values.clone();
+            values[document.index] = stand_in.clone();
+            let texts = values
+                .iter()
+                .filter_map(Value::as_object)
+                .map(yaml::canonical);
+            let text = texts.collect::<Vec<_>>().join("---\n");
+            let changed = Changes::from([(document.path.clone(), Some(text.into_bytes()))]);
+            let render = self.render_on(&made.root, &changed)?;
+            let tried = render
+                .as_ref()
+                .and_then(|render| render.objects.get(made.at));
+            let tried = tried.filter(|tried| tried.id == rendered.id);
+            if let Some(keys) =
+                tried.and_then(|tried| first_missing(&stand_in, &tried.node.to_value()))
+            {
+                let refusal = refuse::erased(
+                    &self.kustomization_of(&made.root),
+                    &FieldPath::of_keys(&keys),
+                );
+                return Ok(Some(refuse::of_object(id, refusal)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Returns a document with the identity of the one that is held and the fields that are wanted. Labels and annotations
+/// stay as they are, because patches choose their objects by them.
+fn stand_in(held: &Value, mut wanted: Value) -> Value {
+    let mut metadata = held["metadata"].clone();
+    for key in ["labels", "annotations"] {
+        metadata[key] = wanted["metadata"][key].clone();
+    }
+    if let Some(metadata) = metadata.as_object_mut() {
+        metadata.retain(|_, value| !value.is_null());
+    }
+    mask(&mut wanted, &mut 0);
+    wanted["metadata"] = metadata;
+    for key in ["apiVersion", "kind"] {
+        wanted[key] = held[key].clone();
+    }
+    wanted
+}
+
+/// Replaces every scalar, each by another text, so that no two items of a list are merged.
+fn mask(value: &mut Value, count: &mut usize) {
+    match value {
+        Value::Null => {}
+        Value::Object(map) => map.values_mut().for_each(|value| mask(value, count)),
+        Value::Array(items) => items.iter_mut().for_each(|item| mask(item, count)),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+            *count += 1;
+            *value = format!("masked-{count}").into();
+        }
+    }
+}
+
+/// Returns the keys that lead to a scalar which a build lacks, or to a list which it makes shorter.
+fn first_missing<'a>(wanted: &'a Value, built: &Value) -> Option<Vec<&'a str>> {
+    match wanted {
+        Value::Null => None,
+        Value::Object(map) => map.iter().find_map(|(key, wanted)| {
+            let mut keys = first_missing(wanted, &built[key])?;
+            keys.insert(0, key);
+            Some(keys)
+        }),
+        Value::Array(items) => (built.as_array().map_or(0, Vec::len) < items.len()).then(Vec::new),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => built.is_null().then(Vec::new),
+    }
+}
