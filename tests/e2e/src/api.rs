@@ -65,6 +65,11 @@ impl Api {
     }
 
     fn send(&self, method: &str, path: &str, kind: &str, body: &str) -> Result<()> {
+        self.request(method, path, kind, body).map(drop)
+    }
+
+    /// Sends a body of a media type and returns that of the answer; fails unless the answer is a success.
+    pub fn request(&self, method: &str, path: &str, kind: &str, body: &str) -> Result<String> {
         let mut wire = TcpStream::connect(("127.0.0.1", self.port)).context("no kubectl proxy")?;
         // Of this version, because its answers end with the connection.
         let request = format!(
@@ -75,8 +80,9 @@ impl Api {
         let mut answer = String::new();
         wire.read_to_string(&mut answer)?;
         let first = answer.lines().next().unwrap_or_default();
-        ensure!(first.contains(" 20"), "{method} {path}: {answer}");
-        Ok(())
+        let (_, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
+        ensure!(first.contains(" 20"), "{method} {path}: {first}: {body}");
+        Ok(body.to_owned())
     }
 }
 

@@ -10,6 +10,8 @@
 //! what came back, `write` makes lines of it.
 
 mod compare;
+#[cfg(test)]
+mod round_trip;
 mod schema;
 mod sent;
 mod skeleton;

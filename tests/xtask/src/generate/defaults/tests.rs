@@ -3,7 +3,7 @@ use std::fs;
 use std::sync::Arc;
 
 use manifests::plan::Defaults;
-use manifests::{Decision, Folder, Intent, Mode, Policy, TypeCatalog, plan, yaml};
+use manifests::{Decision, Folder, Intent, Mode, Outcome, Policy, TypeCatalog, plan, yaml};
 use model::sanitize::sanitize;
 use model::{FilesInMemory, FolderPath, LiveObject, RepoPath, ServedType, TypeId};
 use serde_json::Value;
@@ -14,19 +14,18 @@ use super::{Answers, Exchange, PATH};
 use crate::repository;
 
 /// What people write of every kind that they write, shared with the tests of `manifests`.
-const DOCUMENTS: &str = "controllers/manifests/tests/data/defaults/documents.yaml";
+pub(super) const DOCUMENTS: &str = "controllers/manifests/tests/data/defaults/documents.yaml";
 
-fn file(path: &str) -> String {
+pub(super) fn file(path: &str) -> String {
     fs::read_to_string(repository::root().join(path)).unwrap()
 }
 
-/// Plans objects on one file, and returns what would change: the name and kind of each object that differs, and
-/// the diff.
-fn differences(
+/// Plans objects on one file.
+pub(super) fn planned(
     text: &str,
     objects: &[(ServedType, Value)],
     defaults: Defaults,
-) -> (Vec<String>, String) {
+) -> (Outcome, FilesInMemory) {
     let path = RepoPath::new("live/all.yaml").unwrap();
     let files = FilesInMemory::from_iter([(path, text.as_bytes())]);
     let catalog: TypeCatalog = objects.iter().map(|(served, _)| served).collect();
@@ -46,6 +45,16 @@ fn differences(
     let tree = files.tree();
     let outcome = plan(&mut folder, tree, &intents, &policy, Mode::Apply, None).unwrap();
     assert_eq!(outcome.decisions.len(), objects.len());
+    (outcome, files)
+}
+
+/// Returns what objects would change in one file: the name and kind of each object that differs, and the diff.
+fn differences(
+    text: &str,
+    objects: &[(ServedType, Value)],
+    defaults: Defaults,
+) -> (Vec<String>, String) {
+    let (outcome, files) = planned(text, objects, defaults);
     let different = outcome
         .decisions
         .iter()
@@ -174,13 +183,13 @@ fn custom_defaults(kubectl: &testkit::Kubectl, served: &ServedType) -> Defaults 
     defaults
 }
 
-fn key(object: &Value) -> (String, String) {
+pub(super) fn key(object: &Value) -> (String, String) {
     let text = |key: &str| object[key].as_str().unwrap().to_owned();
     (text("apiVersion"), text("kind"))
 }
 
 /// Returns the types that the API server serves, by API version and kind.
-fn resources(kubectl: &testkit::Kubectl) -> BTreeMap<(String, String), ServedType> {
+pub(super) fn resources(kubectl: &testkit::Kubectl) -> BTreeMap<(String, String), ServedType> {
     let printed = kubectl
         .run(&["api-resources", "--no-headers", "--cached=false"])
         .unwrap();

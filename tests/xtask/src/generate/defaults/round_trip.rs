@@ -1,0 +1,263 @@
+//! Whatever is left out of a document as a default has to come back by itself.
+//!
+//! Every field of every object is changed in one cluster, the change is planned, and a second cluster that never saw
+//! the object makes it from the planned document. The two API servers judge: nothing here knows a default.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use e2e::api::Api;
+use manifests::plan::{Defaults, FileContent};
+use manifests::{Decision, yaml};
+use model::ServedType;
+use serde_json::{Value, json};
+use testkit::ControlPlane;
+
+use super::tests::{DOCUMENTS, file, key, planned, resources};
+
+/// Documents whose defaults depend on what else they state.
+const DEPENDENT: &str = include_str!("dependent.yaml");
+
+/// What each cluster chooses for itself, by a part of the field's pointer.
+const ALLOCATED: [&str; 6] = [
+    "clusterIP",
+    "nodePort",
+    "healthCheckNodePort",
+    "controller-uid",
+    "job-name",
+    "template.generation",
+];
+
+/// Fields of objects that come back otherwise after some edit, as `docs/limits.md` says. Each has to, or leave this list.
+const LIMITS: [(&str, &str); 5] = [
+    // Nobody owns the families of a headless Service that loses its selector.
+    ("services/db", "/spec/ipFamil"),
+    // No document can say that a Job has none of the labels of its template.
+    ("jobs/once", "/metadata/labels/app is None"),
+    // Admission appends its own.
+    ("pods/debug", "/spec/tolerations/"),
+    // A partition of zero means the same as none.
+    (
+        "statefulsets/typed",
+        "/spec/updateStrategy/rollingUpdate/partition is Some(Number(0))",
+    ),
+    // Empty labels say nothing in whatever is called metadata (decision 19).
+    ("gadgets/nested", "/spec/values"),
+];
+
+/// Words that are tried in each other's place.
+const CHOICES: [&[&str]; 8] = [
+    &["Always", "IfNotPresent", "Never", "OnFailure"],
+    &["ClusterIP", "NodePort", "LoadBalancer"],
+    &["RollingUpdate", "OnDelete", "Recreate"],
+    &["None", "ClientIP"],
+    &["Cluster", "Local"],
+    &["Retain", "Delete"],
+    &["TCP", "UDP"],
+    &["SingleStack", "PreferDualStack"],
+];
+
+struct Cluster {
+    api: Api,
+    control_plane: ControlPlane,
+}
+
+impl Cluster {
+    fn with(definition: &str) -> Self {
+        let control_plane = ControlPlane::start().unwrap();
+        let kubectl = control_plane.as_admin().unwrap();
+        kubectl.run(&["create", "namespace", "team-a"]).unwrap();
+        kubectl.apply(definition).unwrap();
+        let established = ["wait", "crd", "--all", "--for=condition=Established"];
+        kubectl.run(&established).unwrap();
+        let api = Api::start(&kubectl).unwrap();
+        Self { api, control_plane }
+    }
+
+    /// Returns the answer, or why the API server refuses.
+    fn ask(&self, method: &str, path: &str, kind: &str, body: &str) -> Result<Value, String> {
+        let answer = self
+            .api
+            .request(method, path, &format!("application/{kind}"), body);
+        let answer = answer.map_err(|error| error.to_string())?;
+        Ok(serde_json::from_str(&answer).unwrap())
+    }
+}
+
+/// One document, and where its object is.
+struct Case<'a> {
+    text: &'a str,
+    served: &'a ServedType,
+    defaults: &'a Defaults,
+}
+
+impl Case<'_> {
+    fn collection(&self) -> String {
+        let ServedType {
+            type_id,
+            namespaced,
+            ..
+        } = self.served;
+        let root = if type_id.group.is_empty() {
+            "api"
+        } else {
+            "apis"
+        };
+        let namespace = if *namespaced {
+            "namespaces/team-a/"
+        } else {
+            ""
+        };
+        let version = self.served.api_version();
+        format!("/{root}/{version}/{namespace}{}", type_id.resource)
+    }
+
+    /// Returns the text with a live state planned into it.
+    fn mirror(&self, text: &str, live: &Value) -> Result<String, String> {
+        let objects = [(self.served.clone(), live.clone())];
+        let (outcome, _) = planned(text, &objects, self.defaults.clone());
+        let content = outcome.edits.first().map(|edit| &edit.content);
+        match (&outcome.decisions[0].decision, content) {
+            (Decision::NoChange, None) => Ok(text.to_owned()),
+            (Decision::Edited { .. }, Some(FileContent::Plain(bytes))) => {
+                Ok(String::from_utf8(bytes.clone()).unwrap())
+            }
+            (decision, _) => Err(format!("{decision:?}")),
+        }
+    }
+
+    /// Checks that another cluster makes a live state of what is written for it.
+    fn restore(&self, live: &Value, fresh: &Cluster) -> Result<(), String> {
+        let text = self.mirror(self.text, live)?;
+        if self.mirror(&text, live)? != text {
+            return Err("the same state is written a second time".to_owned());
+        }
+        let path = format!("{}?dryRun=All", self.collection());
+        let (live, made) = (
+            meant(live),
+            meant(&fresh.ask("POST", &path, "yaml", &text)?),
+        );
+        let all: BTreeSet<_> = live.keys().chain(made.keys()).collect();
+        match all.into_iter().find(|at| live.get(*at) != made.get(*at)) {
+            Some(at) => Err(format!(
+                "{at} is {:?} and comes back as {:?}",
+                live.get(at),
+                made.get(at)
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns everything below a value by its JSON pointer.
+fn fields<'a>(value: &'a Value, pointer: &str) -> Vec<(String, &'a Value)> {
+    let entries = value.as_object().into_iter().flatten();
+    let entries = entries.map(|(key, value)| (key.replace('/', "~1"), value));
+    let items = value.as_array().into_iter().flatten().enumerate();
+    let mut found = Vec::new();
+    for (step, value) in entries.chain(items.map(|(at, item)| (at.to_string(), item))) {
+        let pointer = format!("{pointer}/{step}");
+        found.extend(fields(value, &pointer));
+        found.push((pointer, value));
+    }
+    found
+}
+
+fn is_meant((pointer, value): &(String, &Value)) -> bool {
+    let is_below = |tops: &[&str]| tops.iter().any(|top| pointer.starts_with(top));
+    let is_allocated = *value != "None" && ALLOCATED.iter().any(|part| pointer.contains(part));
+    !is_allocated
+        && (is_below(&["/metadata/labels/", "/metadata/annotations/"])
+            || !is_below(&["/apiVersion", "/kind", "/metadata", "/status"]))
+}
+
+/// Returns the innermost values that a person may have meant.
+fn meant(object: &Value) -> BTreeMap<String, Value> {
+    let meant = fields(object, "").into_iter().filter(is_meant);
+    let innermost = meant.filter(|(_, value)| fields(value, "").is_empty());
+    innermost.map(|(at, value)| (at, value.clone())).collect()
+}
+
+/// Returns JSON patches that remove a field, empty it, and give it other values.
+fn patches((path, value): (String, &Value)) -> Vec<Value> {
+    let others = match value {
+        Value::Null => Vec::new(),
+        Value::Bool(is) => vec![json!(!is)],
+        Value::Number(number) => vec![json!(0), json!(1), json!(number.as_i64().unwrap_or(1) + 1)],
+        Value::String(_) if path.ends_with("/image") => vec![json!("web:3"), json!("web:latest")],
+        Value::String(text) => {
+            let choices = CHOICES.into_iter().find(|words| words.contains(&&**text));
+            let words = choices.unwrap_or(&["", "3"]);
+            words.iter().map(|word| json!(word)).collect()
+        }
+        Value::Array(items) => vec![json!([]), items.iter().rev().cloned().collect()],
+        Value::Object(_) => vec![json!({})],
+    };
+    let others = others.into_iter().filter(|other| other != value);
+    let replaced = others.map(|other| json!([{"op": "replace", "path": path, "value": other}]));
+    replaced
+        .chain([json!([{"op": "remove", "path": path}])])
+        .collect()
+}
+
+#[test]
+fn d27_another_cluster_makes_the_edited_object_of_the_edited_document() {
+    let all = format!("{}---\n{DEPENDENT}", file(DOCUMENTS));
+    let (definitions, documents): (Vec<&str>, Vec<&str>) = all
+        .split("---\n")
+        .partition(|text| text.contains("kind: CustomResourceDefinition"));
+    let definitions = definitions.join("---\n");
+    let mut defaults = Defaults::builtin();
+    for definition in yaml::values(&definitions).unwrap() {
+        defaults.add_crd(&definition);
+    }
+    let (edited, fresh) = (Cluster::with(&definitions), Cluster::with(&definitions));
+    let resources = resources(&edited.control_plane.as_admin().unwrap());
+    let (mut edits, mut failed) = (0, Vec::new());
+    for text in &documents {
+        let document = yaml::values(text).unwrap().remove(0);
+        let (served, defaults) = (&resources[&key(&document)], &defaults);
+        let case = Case {
+            text,
+            served,
+            defaults,
+        };
+        let created = edited
+            .ask("POST", &case.collection(), "yaml", text)
+            .unwrap();
+        let name = document["metadata"]["name"].as_str().unwrap();
+        let path = format!("{}/{name}", case.collection());
+        let untouched = case.mirror(text, &created);
+        if untouched.as_deref() != Ok(text) {
+            failed.push(format!("{path}, untouched: {untouched:?}"));
+        }
+        let mut seen = vec![meant(&created)];
+        let tried = format!("{path}?dryRun=All&fieldManager=kubectl-patch");
+        for patch in fields(&created, "")
+            .into_iter()
+            .filter(is_meant)
+            .flat_map(patches)
+        {
+            let live = edited.ask("PATCH", &tried, "json-patch+json", &patch.to_string());
+            // Many are not valid, or come to the same as another.
+            if let Some(live) = live.ok().filter(|live| !seen.contains(&meant(live))) {
+                seen.push(meant(&live));
+                edits += 1;
+                let problem = case.restore(&live, &fresh).err();
+                failed.extend(problem.map(|problem| format!("{path} {patch}: {problem}")));
+            }
+        }
+        // A limit or a webhook would have a say in the objects that follow.
+        edited.ask("DELETE", &path, "json", "").unwrap();
+    }
+    println!("{} documents, {edits} edits", documents.len());
+    for (object, field) in LIMITS {
+        let (before, object, field) = (failed.len(), format!("/{object} "), format!(": {field}"));
+        failed.retain(|problem| !(problem.contains(&object) && problem.contains(&field)));
+        assert!(
+            failed.len() < before,
+            "{object}{field} is no limit any more"
+        );
+    }
+    assert!(failed.is_empty(), "{}", failed.join("\n"));
+    assert!(edits > 10 * documents.len(), "too few edits were valid");
+}
