@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -16,6 +17,11 @@ use crate::snapshot::{Object, Snapshot};
 pub trait Resource: Send + Sync {
     /// Returns the static description; it must not change while the server runs.
     fn definition(&self) -> &Definition;
+
+    /// Is awaited before each authorised read, for a resource that is computed only when somebody reads it.
+    fn refresh(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::ready(()))
+    }
 
     /// Returns what was last published. The machinery filters, sorts and renders it.
     fn snapshot(&self) -> Arc<Snapshot>;

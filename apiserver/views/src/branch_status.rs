@@ -5,25 +5,26 @@ use std::sync::Arc;
 use aggregation::openapi::schema_of;
 use aggregation::table::age;
 use aggregation::{
-    Column, ColumnType, Definition, Object, ObjectKey, Resource, Scope, Snapshot, SnapshotReader,
-    Verb,
+    Column, ColumnType, Definition, Object, ObjectKey, Resource, Scope, Snapshot, Verb,
 };
 use board::{
     BranchEntry, BranchView, FolderState, IntakeState, JournalState, ProvedBy, Publication,
     PublicationFault,
 };
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use model::{Author, GitBranchKey};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use crate::Views;
 use crate::time::{text, timestamp};
 
 /// The resource.
 pub struct BranchStatuses {
     definition: Definition,
-    reader: SnapshotReader,
+    views: Views,
 }
 
 /// What one object holds beside its metadata.
@@ -217,11 +218,11 @@ const fn column(
 const SPELLED_OUT: usize = 20;
 
 impl BranchStatuses {
-    /// Serves what is published to the reader.
-    pub fn new(reader: SnapshotReader) -> Self {
+    /// Serves what the projector publishes.
+    pub fn new(views: Views) -> Self {
         Self {
             definition: definition(),
-            reader,
+            views,
         }
     }
 }
@@ -231,8 +232,12 @@ impl Resource for BranchStatuses {
         &self.definition
     }
 
+    fn refresh(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.views.refresh())
+    }
+
     fn snapshot(&self) -> Arc<Snapshot> {
-        self.reader.now()
+        self.views.branch_statuses.now()
     }
 
     fn cells(&self, object: &Object, now: Timestamp) -> Vec<Value> {

@@ -1,36 +1,42 @@
-//! The one task that turns the board into objects.
+//! The one task that turns the board into objects, when somebody wants to read them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use aggregation::{Revisions, SnapshotPublisher, SnapshotReader};
-use board::{BranchView, DirectoryReader, Reader};
+use board::{BranchView, Directory, DirectoryReader};
 use jiff::Timestamp;
-use model::GitBranchKey;
-use tokio::task::JoinSet;
+use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use crate::branch_status;
 
-/// How long after a projection the next one waits, so that a busy branch costs four of them a second and a change after
-/// some silence is seen at once.
-const PAUSE: Duration = Duration::from_millis(250);
+/// How many readers one projection serves, at most.
+const READERS: usize = 256;
 
 /// What requests are served from.
 #[derive(Clone)]
 pub struct Views {
     pub(crate) branch_statuses: SnapshotReader,
+    readers: mpsc::Sender<oneshot::Sender<()>>,
 }
 
-/// Watches the board and publishes the views.
+impl Views {
+    /// Waits until the views show what is on the board now. Once the projector has ended they stay as they are.
+    pub(crate) async fn refresh(&self) {
+        let (reader, projected) = oneshot::channel();
+        if self.readers.send(reader).await.is_ok() {
+            let _ended = projected.await;
+        }
+    }
+}
+
+/// Publishes the views of the board.
 pub struct Projector {
     directory: DirectoryReader,
     branch_statuses: SnapshotPublisher,
-    wakers: JoinSet<()>,
-    /// The readers that wake the loop, to tell a writer that was started again from the one before.
-    watched: BTreeMap<GitBranchKey, Reader<BranchView>>,
-    waker: tokio::sync::watch::Sender<u64>,
+    readers: mpsc::Receiver<oneshot::Sender<()>>,
+    /// What was last projected: the directory, and the view of each branch in its order.
+    shown: (Arc<Directory>, Vec<Arc<BranchView>>),
     now: fn() -> Timestamp,
 }
 
@@ -39,71 +45,126 @@ impl Projector {
     pub fn new(directory: DirectoryReader, now: fn() -> Timestamp) -> (Self, Views) {
         let revisions = Arc::new(Revisions::new());
         let branch_statuses = SnapshotPublisher::new(revisions, now());
+        let (sender, readers) = mpsc::channel(READERS);
         let views = Views {
             branch_statuses: branch_statuses.reader(),
+            readers: sender,
         };
         let projector = Self {
             directory,
             branch_statuses,
-            wakers: JoinSet::new(),
-            watched: BTreeMap::new(),
-            waker: tokio::sync::watch::Sender::new(0),
+            readers,
+            shown: Default::default(),
             now,
         };
         (projector, views)
     }
 
-    /// Projects whenever something on the board changes, until the token is cancelled.
+    /// Projects whenever somebody waits for it, and a last time when the token is cancelled.
     pub async fn run(mut self, cancel: CancellationToken) {
-        let mut woken = self.waker.subscribe();
-        let mut directory = self.directory.clone();
+        let mut waiting = Vec::new();
         loop {
-            self.project();
-            let next = tokio::time::Instant::now() + PAUSE;
             tokio::select! {
-                () = cancel.cancelled() => return,
-                changed = directory.changed() => if !changed { return },
-                _ = woken.changed() => {}
-                Some(_ended) = self.wakers.join_next() => {}
+                () = cancel.cancelled() => return self.project(),
+                1.. = self.readers.recv_many(&mut waiting, READERS) => self.project(),
             }
-            tokio::select! {
-                () = cancel.cancelled() => return,
-                () = tokio::time::sleep_until(next) => {}
+            for reader in waiting.drain(..) {
+                let _gone = reader.send(());
             }
         }
     }
 
     fn project(&mut self) {
         let directory = self.directory.now();
-        let objects = directory
-            .branches
-            .iter()
-            .map(|(key, entry)| branch_status::project(key, entry, &entry.view.now()));
-        let objects = objects.collect();
-        self.branch_statuses.publish(objects, (self.now)());
-        for (key, entry) in &directory.branches {
-            self.wake_on(key, &entry.view);
-        }
-        self.watched
-            .retain(|key, _| directory.branches.contains_key(key));
-    }
-
-    /// Joins a branch's changes to the one signal that the loop waits for.
-    fn wake_on(&mut self, key: &GitBranchKey, view: &Reader<BranchView>) {
-        if self
-            .watched
-            .get(key)
-            .is_some_and(|watched| watched.reads_same(view))
-        {
+        let entries = directory.branches.values();
+        let views: Vec<_> = entries.map(|entry| entry.view.now()).collect();
+        let (shown_directory, shown_views) = &self.shown;
+        let mut pairs = shown_views.iter().zip(&views);
+        if Arc::ptr_eq(shown_directory, &directory) && pairs.all(|(a, b)| Arc::ptr_eq(a, b)) {
             return;
         }
-        self.watched.insert(key.clone(), view.clone());
-        let mut view = view.clone();
-        let waker = self.waker.clone();
-        self.wakers.spawn(async move {
-            while view.changed().await {
-                waker.send_modify(|count| *count += 1);
-            }
+        let branches = directory.branches.iter().zip(&views);
+        let objects = branches.map(|((key, entry), view)| branch_status::project(key, entry, view));
+        self.branch_statuses
+            .publish(objects.collect(), (self.now)());
+        self.shown = (directory, views);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use board::{BranchEntry, DirectoryWriter, IntakeState, JournalState, Publication, Publisher};
+    use model::{
+        BranchName, GitBranchKey, GitProviderKey, Namespace, ObjectName, RepositoryUrl, Uid,
+    };
+
+    use super::*;
+
+    fn view(buffered_bytes: usize) -> BranchView {
+        BranchView {
+            key: GitBranchKey {
+                namespace: Namespace::new("a").unwrap(),
+                name: ObjectName::new("live").unwrap(),
+            },
+            repository: RepositoryUrl::new("https://example.com/r").unwrap().id(),
+            branch: BranchName::new("main").unwrap(),
+            base: None,
+            foreign: None,
+            window: None,
+            pending: Vec::new(),
+            queued: 0,
+            buffered_bytes,
+            publication: Publication::Healthy,
+            intake: IntakeState::Open,
+            journal: JournalState::Healthy,
+            last_push: None,
+            targets: Default::default(),
+        }
+    }
+
+    fn directory_of(writer: &Publisher<BranchView>) -> Directory {
+        let BranchView {
+            key,
+            repository,
+            branch,
+            ..
+        } = view(0);
+        let GitBranchKey { namespace, name } = key.clone();
+        let entry = BranchEntry {
+            uid: Uid::new("1").unwrap(),
+            created_at: 0,
+            provider: GitProviderKey { namespace, name },
+            repository,
+            branch,
+            view: writer.reader(),
+        };
+        Directory {
+            branches: [(key, entry)].into(),
+            ..Directory::default()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_reader_gets_the_board_as_it_is_and_without_one_nothing_is_projected() {
+        let (directory, writer) = (DirectoryWriter::new(), Publisher::new(view(0)));
+        let (projector, views) = Projector::new(directory.reader(), || Timestamp::UNIX_EPOCH);
+        let read = async || {
+            views.refresh().await;
+            views.branch_statuses.now()
+        };
+        let cancel = CancellationToken::new();
+        tokio::join!(projector.run(cancel.clone()), async {
+            assert!(read().await.is_empty());
+            directory.set(directory_of(&writer));
+            let first = read().await;
+            assert_eq!((first.len(), &first), (1, &read().await));
+            writer.set(view(1));
+            tokio::task::yield_now().await;
+            assert_eq!(views.branch_statuses.now(), first);
+            assert!(read().await.revision() > first.revision());
+            directory.set(Directory::default());
+            cancel.cancel();
         });
+        assert!(read().await.is_empty(), "the last state stays readable");
     }
 }

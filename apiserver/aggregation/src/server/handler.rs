@@ -73,6 +73,9 @@ impl ApiServer {
         let attributes = self.attributes(head, route, &options);
         let _place = self.place(&user, route)?;
         self.authorize(&user, &attributes).await?;
+        if let Route::Collection { resource, .. } | Route::Object { resource, .. } = route {
+            resource.refresh().await;
+        }
         let now = Timestamp::now();
         answer::answer(&self.group, &self.documents, route, request, &options, now)
     }
