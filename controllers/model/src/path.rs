@@ -144,7 +144,10 @@ fn check(value: &str) -> Result<(), &'static str> {
     if value.starts_with('/') || value.ends_with('/') {
         return Err("it must be relative, without a slash at either end");
     }
-    if value.contains('\\') || value.chars().any(char::is_control) {
+    // Without an early end many bytes are compared at once, and nearly every path is plain.
+    let is_plain = |byte: u8| (b' '..=b'~').contains(&byte) & (byte != b'\\');
+    let is_all_plain = value.bytes().fold(true, |all, byte| all & is_plain(byte));
+    if !is_all_plain && value.contains(|c: char| c == '\\' || c.is_control()) {
         return Err("backslashes and control characters are not allowed");
     }
     for part in value.split('/') {
@@ -161,7 +164,9 @@ fn check(value: &str) -> Result<(), &'static str> {
 /// Says whether some file system takes a name for `.git`.
 fn spells_git(name: &str) -> bool {
     [".git", "git~1"].into_iter().any(|spelling| {
-        let seen = name.chars().filter(|c| !IGNORED_BY_HFS.contains(c));
+        let seen = name
+            .chars()
+            .filter(|c| c.is_ascii() || !IGNORED_BY_HFS.contains(c));
         let mut seen = seen.map(|c| c.to_ascii_lowercase());
         spelling.chars().all(|c| seen.next() == Some(c)) && seen.all(|c| c == '.' || c == ' ')
     })

@@ -6,6 +6,7 @@
 
 use std::ops::ControlFlow;
 
+use memchr::memchr;
 use serde_json::{Map, Value};
 
 use super::Reading;
@@ -149,7 +150,7 @@ impl<'a> Reader<'a> {
             if rest.is_empty() {
                 return Some(None);
             }
-            let length = rest.find('\n')?;
+            let length = memchr(b'\n', rest.as_bytes())?;
             let raw = &rest[..length];
             let content = raw.trim_start_matches(' ');
             let next = self.at + length + 1;
@@ -310,7 +311,7 @@ impl<'a> Reader<'a> {
         let mut inner = None;
         while self.at < self.text.len() {
             let rest = &self.text[self.at..];
-            let length = rest.find('\n')?;
+            let length = memchr(b'\n', rest.as_bytes())?;
             let raw = &rest[..length];
             let spaces = raw.len() - raw.trim_start_matches(' ').len();
             let is_blank = spaces == raw.len();

@@ -8,18 +8,23 @@ use std::fs::{self, DirEntry, File, FileType};
 use std::io::{self, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context as _, Result};
 use model::{
     Content, ContentId, Contents, Directory, FileEntry, FileTree, Files, FolderPath, LARGEST_FILE,
     Node, ReadError, RepoPath, Unusable,
 };
+use rustix::fs::{Mode, OFlags, openat};
 
 /// Room for most files, so that they are read at once.
 const TYPICAL_FILE: usize = 8 << 10;
 /// The deepest nesting that is looked into.
 const DEEPEST: usize = 128;
+/// From how many entries on a folder is kept open.
+const LARGE_FOLDER: usize = 64;
+/// How many are, at most: some systems let a process open no more than 256 files.
+const MOST_OPEN_FOLDERS: usize = 128;
 
 /// Checks that a folder is there and lies in no `.git`, whose files are Git's own.
 pub(super) fn check_folder(folder: &Path) -> Result<(), String> {
@@ -46,17 +51,17 @@ pub(super) fn check_folder(folder: &Path) -> Result<(), String> {
 /// Files on disk.
 pub(super) struct Disk {
     files: Files,
-    paths: Vec<PathBuf>,
+    listing: Listing,
 }
 
 impl Disk {
     /// Lists everything below the root of a repository.
     pub(super) fn read(root: &Path) -> Result<Self> {
-        let mut listing = Listing { paths: Vec::new() };
+        let mut listing = Listing::default();
         let directory = listing.directory(root, "", DEEPEST)?;
         Ok(Self {
             files: Files::new(&FolderPath::root(), Arc::new(directory)),
-            paths: listing.paths,
+            listing,
         })
     }
 
@@ -68,8 +73,29 @@ impl Disk {
     }
 }
 
+/// Where the files are.
+#[derive(Default)]
 struct Listing {
-    paths: Vec<PathBuf>,
+    /// Each with its folder and its name. Its position here is the id of its content.
+    files: Vec<(Arc<Parent>, Arc<str>)>,
+    open_folders: usize,
+}
+
+/// A folder with files in it.
+struct Parent {
+    place: PathBuf,
+    /// A large folder is kept open, so that the kernel does not walk the way to it again for each file.
+    open: OnceLock<File>,
+}
+
+impl Parent {
+    fn open_file(&self, name: &str) -> io::Result<File> {
+        let Some(folder) = self.open.get() else {
+            return File::open(self.place.join(name));
+        };
+        let flags = OFlags::RDONLY | OFlags::CLOEXEC;
+        Ok(openat(folder, name, flags, Mode::empty())?.into())
+    }
 }
 
 impl Listing {
@@ -77,12 +103,16 @@ impl Listing {
         let mut found = Directory::default();
         let mut nodes = Vec::new();
         let failed = || cannot_read(place);
+        let parent = Arc::new(Parent {
+            place: place.to_owned(),
+            open: OnceLock::new(),
+        });
         for entry in fs::read_dir(place).with_context(failed)? {
             let entry = entry.with_context(failed)?;
             if entry.file_name() == ".git" {
                 continue;
             }
-            match self.node(&entry, prefix, depth, &mut found.unusable)? {
+            match self.node(&parent, &entry, prefix, depth, &mut found.unusable)? {
                 Some((name, node)) => {
                     if let Node::Folder(folder) = &node {
                         found.left_out += folder.left_out;
@@ -92,6 +122,11 @@ impl Listing {
                 None => found.left_out += 1,
             }
         }
+        if nodes.len() >= LARGE_FOLDER && self.open_folders < MOST_OPEN_FOLDERS {
+            let folder = File::open(place).with_context(failed)?;
+            parent.open.get_or_init(|| folder);
+            self.open_folders += 1;
+        }
         found.nodes = nodes.into();
         Ok(found)
     }
@@ -99,17 +134,18 @@ impl Listing {
     /// Returns an entry, or `None` where no path of ours can hold it or nothing can be read there.
     fn node(
         &mut self,
+        parent: &Arc<Parent>,
         entry: &DirEntry,
         prefix: &str,
         depth: usize,
         unusable: &mut Vec<Unusable>,
     ) -> Result<Option<(Arc<str>, Node)>> {
-        let place = entry.path();
+        let place = || entry.path();
         let file_name = entry.file_name();
         let path = match joined(prefix, &file_name) {
             Ok(path) => path,
             Err(rule) => {
-                note_unusable(&place, file_name.as_bytes(), rule, depth, unusable)?;
+                note_unusable(&place(), file_name.as_bytes(), rule, depth, unusable)?;
                 return Ok(None);
             }
         };
@@ -117,18 +153,18 @@ impl Listing {
             return Ok(None);
         }
         let name = path.file_name().into();
-        let kind = entry.file_type().with_context(|| cannot_read(&place))?;
+        let kind = entry.file_type().with_context(|| cannot_read(&place()))?;
         let node = if kind.is_file() || kind.is_symlink() {
-            Node::Entry(self.entry(place, kind))
+            Node::Entry(self.entry(parent, &name, kind))
         } else if !kind.is_dir() {
             let rule = "it must be a file, a link or a folder";
-            note_unusable(&place, file_name.as_bytes(), rule, depth, unusable)?;
+            note_unusable(&place(), file_name.as_bytes(), rule, depth, unusable)?;
             return Ok(None);
-        } else if place.join(".git").exists() {
+        } else if place().join(".git").exists() {
             Node::Entry(FileEntry::Submodule)
         } else {
             Node::Folder(Arc::new(self.directory(
-                &place,
+                &place(),
                 path.as_str(),
                 depth - 1,
             )?))
@@ -136,12 +172,12 @@ impl Listing {
         Ok(Some((name, node)))
     }
 
-    fn entry(&mut self, place: PathBuf, kind: FileType) -> FileEntry {
+    fn entry(&mut self, parent: &Arc<Parent>, name: &Arc<str>, kind: FileType) -> FileEntry {
         if !kind.is_file() {
             return FileEntry::Symlink;
         }
-        let number = self.paths.len() as u64;
-        self.paths.push(place);
+        let number = self.files.len() as u64;
+        self.files.push((Arc::clone(parent), Arc::clone(name)));
         FileEntry::Regular {
             content: ContentId::new(&number.to_be_bytes()),
             // Not asked of every file: no plan depends on it, and a file that is written keeps its permissions.
@@ -153,12 +189,12 @@ impl Listing {
 impl Contents for Disk {
     fn read(&self, id: &ContentId) -> Result<Content, ReadError> {
         let number = id.as_bytes().try_into().map(u64::from_be_bytes);
-        let path = number
+        let listed = number
             .ok()
-            .and_then(|number| self.paths.get(usize::try_from(number).ok()?));
+            .and_then(|number| self.listing.files.get(usize::try_from(number).ok()?));
         let read = || -> io::Result<Content> {
-            let path = path.ok_or(io::ErrorKind::NotFound)?;
-            let file = File::open(path)?;
+            let (parent, name) = listed.ok_or(io::ErrorKind::NotFound)?;
+            let file = parent.open_file(name)?;
             let mut bytes = Vec::with_capacity(TYPICAL_FILE);
             // One byte more than may be, to tell a file that is too large, or grows while it is read.
             (&file).take(LARGEST_FILE + 1).read_to_end(&mut bytes)?;
@@ -170,8 +206,10 @@ impl Contents for Disk {
         };
         read().map_err(|error| ReadError {
             id: *id,
-            source: match path {
-                Some(path) => format!("{}: {error}", path.display()).into(),
+            source: match listed {
+                Some((parent, name)) => {
+                    format!("{}: {error}", parent.place.join(&**name).display()).into()
+                }
                 None => error.into(),
             },
         })
@@ -222,4 +260,30 @@ pub(super) fn unread(error: ReadError) -> anyhow::Error {
 
 fn cannot_read(place: &Path) -> String {
     format!("cannot read {}", place.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_file_is_read_from_its_own_folder_however_many_are_large() {
+        let root = tempfile::tempdir().unwrap();
+        for folder in 0..=MOST_OPEN_FOLDERS {
+            fs::create_dir(root.path().join(folder.to_string())).unwrap();
+            for path in (0..LARGE_FOLDER).map(|file| format!("{folder}/{file}")) {
+                fs::write(root.path().join(&path), &path).unwrap();
+            }
+        }
+        let disk = Disk::read(root.path()).unwrap();
+        assert_eq!(disk.listing.open_folders, MOST_OPEN_FOLDERS);
+        assert_eq!(disk.files.len(), (MOST_OPEN_FOLDERS + 1) * LARGE_FOLDER);
+        disk.files.visit(|path, entry| {
+            let FileEntry::Regular { content, .. } = entry else {
+                panic!("{path} is a file");
+            };
+            let read = disk.read(content).unwrap();
+            assert!(matches!(read, Content::Bytes(bytes) if *bytes == *path.as_str().as_bytes()));
+        });
+    }
 }

@@ -234,26 +234,22 @@ struct Analysis {
     resident: f64,
 }
 
-/// Analyses the working tree, several times.
+/// Analyses the working tree: once to see what that holds, and several times unwatched, because to watch takes a core.
 fn analyze(program: &Path, folder: &Path) -> Result<Analysis> {
-    let (mut taken, mut resident) = (Vec::new(), 0.0_f64);
+    let mut command = Command::new(program);
+    command.arg("analyze").arg(folder).stdout(Stdio::null());
+    let mut child = command.spawn().context("cannot run analyze")?;
+    let status = format!("/proc/{}/status", child.id());
+    let mut resident = 0.0_f64;
+    while child.try_wait()?.is_none() {
+        let text = fs::read_to_string(&status).unwrap_or_default();
+        resident = resident.max(peak_mib(&text));
+        thread::sleep(GLANCE);
+    }
+    let mut taken = Vec::new();
     for _ in 0..ANALYSES {
         let started = Instant::now();
-        let mut child = Command::new(program)
-            .arg("analyze")
-            .arg(folder)
-            .stdout(Stdio::null())
-            .spawn()
-            .context("cannot run analyze")?;
-        let status = format!("/proc/{}/status", child.id());
-        let ended = loop {
-            if let Some(ended) = child.try_wait()? {
-                break ended;
-            }
-            let text = fs::read_to_string(&status).unwrap_or_default();
-            resident = resident.max(peak_mib(&text));
-            thread::sleep(GLANCE);
-        };
+        let ended = command.status().context("cannot run analyze")?;
         taken.push(started.elapsed());
         ensure!(ended.success(), "analyze ended with {ended}");
     }
