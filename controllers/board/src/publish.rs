@@ -56,11 +56,6 @@ impl<T> Reader<T> {
         self.receiver.changed().await.is_ok()
     }
 
-    /// Says whether both readers read the same publisher.
-    pub fn reads_same(&self, other: &Self) -> bool {
-        self.receiver.same_channel(&other.receiver)
-    }
-
     /// Says whether the publisher still exists.
     pub fn is_live(&self) -> bool {
         self.receiver.has_changed().is_ok()

@@ -1098,6 +1098,52 @@ fn ro_3_a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_
 }
 
 #[test]
+fn ro_3_a_patch_is_blamed_for_what_it_takes_out_of_the_form_that_is_written_and_for_nothing_else() {
+    let secret = |(metadata, content): (&str, &str)| {
+        format!(
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a{metadata}}}\n{content}\n"
+        )
+    };
+    let origin = ", annotations: {config.kubernetes.io/origin: x}";
+    let (data, strings) = ("data: {a: eA==}", "stringData: {a: x}");
+    for (held, patch, metadata, is_refused) in [
+        (("", strings), ("", "stringData: {b: null}"), "", true),
+        (("", strings), ("", "data: {b: null}"), "", false),
+        (("", data), ("", "data: null\nstringData: {a: x}"), "", true),
+        (
+            ("", data),
+            ("", "data: {a: null}\nstringData: {a: x}"),
+            "",
+            false,
+        ),
+        ((origin, data), ("", ""), origin, false),
+        (
+            (", finalizers: [a/b]", data),
+            (", finalizers: null", ""),
+            "",
+            false,
+        ),
+    ] {
+        let dir = repository(&[
+            (
+                "apps/kustomization.yaml",
+                "resources: [db.yaml]\npatches: [{path: p.yaml}]\n",
+            ),
+            ("apps/db.yaml", &secret(held)),
+            ("apps/p.yaml", &secret(patch)),
+            ("key", &proof::rows::keyring::entry()),
+        ]);
+        let words = "plan --path apps --upsert - --age-identity key -o json";
+        let words: Vec<_> = words.split(' ').collect();
+        let live = secret((metadata, "data: {a: eA==, b: eQ==}"));
+        let report = json(&run(dir.path(), &words, &live));
+        let field = report["refusals"][0]["field"].as_str();
+        assert_eq!(field, is_refused.then_some("data.b"), "{patch:?}: {report}");
+        assert_eq!(report["edits"][0].is_null(), is_refused, "{patch:?}");
+    }
+}
+
+#[test]
 fn d56_a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
     let secret = |content: &str| {
         format!(

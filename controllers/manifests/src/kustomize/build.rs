@@ -270,7 +270,7 @@ fn missing(folder: &FolderPath) -> Issue {
 const LOCAL: &str = "config.kubernetes.io/local-config";
 
 /// Annotations that kustomize takes out of whatever it builds.
-const TAKEN_OUT: [&str; 5] = [
+pub(crate) const TAKEN_OUT: [&str; 5] = [
     "alpha.config.kubernetes.io/transformations",
     "config.k8s.io/id",
     "config.kubernetes.io/index",

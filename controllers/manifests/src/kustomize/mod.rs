@@ -58,6 +58,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use model::{Actor, FileTree, FolderPath, RepoPath};
 
+pub(crate) use build::TAKEN_OUT;
 pub use cache::Cache;
 pub use graph::{
     Generator, Graph, PatchFile, Reader, Resource, graph, graph_of, graph_with, readers_of,

@@ -10,7 +10,11 @@ use super::built::Changes;
 use super::planner::Planner;
 use super::{refuse, sensitive};
 use crate::folder::Document;
+use crate::kustomize::{Rendered, TAKEN_OUT};
 use crate::yaml::{self, FieldPath};
+
+/// What of the metadata follows the live object.
+const LIVE_METADATA: [&str; 2] = ["labels", "annotations"];
 
 impl Planner<'_, '_> {
     /// Refuses a sensitive object with a field that would not come out of a build.
@@ -33,14 +37,16 @@ impl Planner<'_, '_> {
             else {
                 continue;
             };
-            let built = rendered.node.to_value();
-            let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
+            let wanted = sensitive::wanted_open(held, object, &self.policy.defaults);
             let stand_in = stand_in(held, wanted);
-            if first_missing(&stand_in, &built).is_none() {
+            let fields = compared(stand_in.clone());
+            let missing_in =
+                |built: &Rendered| first_missing(&fields, &compared(built.node.to_value()));
+            if missing_in(rendered).is_none() {
                 continue;
             }
             let mut values = open.values.clone();
-            values[document.index] = stand_in.clone();
+            values[document.index] = stand_in;
             let texts = values
                 .iter()
                 .filter_map(Value::as_object)
@@ -52,9 +58,7 @@ impl Planner<'_, '_> {
                 .as_ref()
                 .and_then(|render| render.objects.get(made.at));
             let tried = tried.filter(|tried| tried.id == rendered.id);
-            if let Some(keys) =
-                tried.and_then(|tried| first_missing(&stand_in, &tried.node.to_value()))
-            {
+            if let Some(keys) = tried.and_then(missing_in) {
                 let refusal = refuse::erased(
                     &self.kustomization_of(&made.root),
                     &FieldPath::of_keys(&keys),
@@ -70,7 +74,7 @@ impl Planner<'_, '_> {
 /// stay as they are, because patches choose their objects by them.
 fn stand_in(held: &Value, mut wanted: Value) -> Value {
     let mut metadata = held["metadata"].clone();
-    for key in ["labels", "annotations"] {
+    for key in LIVE_METADATA {
         metadata[key] = wanted["metadata"][key].clone();
     }
     if let Some(metadata) = metadata.as_object_mut() {
@@ -95,6 +99,26 @@ fn mask(value: &mut Value, count: &mut usize) {
             *value = format!("masked-{count}").into();
         }
     }
+}
+
+/// Returns the fields that an object and its build have to agree in. The rest of the metadata is the document's own, and
+/// a key of a Secret may stand in either of two maps.
+fn compared(mut value: Value) -> Value {
+    if let Some(Value::Object(metadata)) = value.get_mut("metadata") {
+        metadata.retain(|key, _| LIVE_METADATA.contains(&key.as_str()));
+        if let Some(Value::Object(annotations)) = metadata.get_mut("annotations") {
+            annotations.retain(|key, _| !TAKEN_OUT.contains(&key.as_str()));
+        }
+    }
+    if value["kind"] == "Secret" {
+        let maps = ["data", "stringData"].map(|key| value[key].take());
+        let entries = maps
+            .iter()
+            .filter_map(Value::as_object)
+            .flat_map(Clone::clone);
+        value["data"] = entries.collect();
+    }
+    value
 }
 
 /// Returns the keys that lead to a scalar which a build lacks, or to a list which it makes shorter.
