@@ -1106,9 +1106,12 @@ fn ro_3_a_patch_is_blamed_for_what_it_takes_out_of_the_form_that_is_written_and_
     };
     let origin = ", annotations: {config.kubernetes.io/origin: x}";
     let (data, strings) = ("data: {a: eA==}", "stringData: {a: x}");
+    // It is refused before anything is opened.
+    let sealed = "stringData: {a: 'ENC[AES256_GCM,data:x]'}\nsops: {mac: x}";
     for (held, patch, metadata, is_refused) in [
-        (("", strings), ("", "stringData: {b: null}"), "", true),
-        (("", strings), ("", "data: {b: null}"), "", false),
+        (("", sealed), ("", "stringData: {b: null}"), "", true),
+        (("", strings), ("", "stringData: {b: null}"), "", false),
+        (("", strings), ("", "data: {b: null}"), "", true),
         (("", data), ("", "data: null\nstringData: {a: x}"), "", true),
         (
             ("", data),

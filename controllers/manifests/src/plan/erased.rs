@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::built::Changes;
 use super::planner::Planner;
+use super::wanted::wanted;
 use super::{refuse, sensitive};
 use crate::folder::Document;
 use crate::kustomize::{Rendered, TAKEN_OUT};
@@ -37,7 +38,12 @@ impl Planner<'_, '_> {
             else {
                 continue;
             };
-            let wanted = sensitive::wanted_open(held, object, &self.policy.defaults);
+            // A plain document is replaced by a new one, which does not keep its `stringData`.
+            let wanted = if document.encrypted {
+                sensitive::wanted_open(held, object, &self.policy.defaults)
+            } else {
+                wanted(held, object, &self.policy.defaults)
+            };
             let stand_in = stand_in(held, wanted);
             let fields = compared(stand_in.clone());
             let missing_in =
