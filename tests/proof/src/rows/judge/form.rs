@@ -11,8 +11,9 @@ use crate::rows::hand::is_block;
 pub(crate) fn keeps(before: &str, after: &str, held: &Value, wanted: &Value) -> Result<(), String> {
     text_is_text(after, wanted)?;
     blocks(before, after, held, wanted)?;
-    // The lines of a text may look like a list.
-    if !wanted.to_string().contains("\\n-") {
+    // The lines of a text may look like a list, before the edit as well as after it.
+    let looks_listed = |value: &Value| value.to_string().contains("\\n-");
+    if !looks_listed(held) && !looks_listed(wanted) {
         lists(before, after)?;
     }
     order(before, after)?;
