@@ -95,7 +95,7 @@ pub struct IssueError {
 }
 
 /// Decides what has to be made.
-pub fn judge(stored: Option<&Material>, names: &ServingNames, now: Timestamp) -> Renewal {
+pub fn evaluate(stored: Option<&Material>, names: &ServingNames, now: Timestamp) -> Renewal {
     let Some(stored) = stored else {
         return Renewal::Authority(Reason::Missing);
     };
@@ -117,10 +117,10 @@ pub fn judge(stored: Option<&Material>, names: &ServingNames, now: Timestamp) ->
     if is_due(&leaf, now) {
         return Renewal::Leaf(Reason::DueForRenewal);
     }
-    judge_against_authority(&leaf, &authority, names, now)
+    check_against_authority(&leaf, &authority, names, now)
 }
 
-fn judge_against_authority(
+fn check_against_authority(
     leaf: &CertificateDer<'_>,
     authority: &CertificateDer<'_>,
     names: &ServingNames,
@@ -325,7 +325,11 @@ mod tests {
             (2500, Renewal::Authority(Reason::DueForRenewal)),
             (-30, Renewal::Authority(Reason::DueForRenewal)),
         ] {
-            assert_eq!(judge(Some(&made), &names(), day(at)), expected, "day {at}");
+            assert_eq!(
+                evaluate(Some(&made), &names(), day(at)),
+                expected,
+                "day {at}"
+            );
         }
         assert_eq!(expiry(&made.chain), Some(day(90)));
     }
@@ -337,10 +341,10 @@ mod tests {
         let with = |change: &dyn Fn(&mut Material)| {
             let mut material = made.clone();
             change(&mut material);
-            judge(Some(&material), &names(), day(1))
+            evaluate(Some(&material), &names(), day(1))
         };
         assert_eq!(
-            judge(None, &names(), day(0)),
+            evaluate(None, &names(), day(0)),
             Renewal::Authority(Reason::Missing)
         );
         let unusable = Renewal::Authority(Reason::Unusable);
@@ -364,7 +368,7 @@ mod tests {
         };
         let renamed = ServingNames::of(&service, "cluster.local");
         assert_eq!(
-            judge(Some(&made), &renamed, day(1)),
+            evaluate(Some(&made), &renamed, day(1)),
             Renewal::Leaf(Reason::OtherNames)
         );
     }
@@ -380,10 +384,10 @@ mod tests {
         )
         .unwrap();
         assert_eq!(renewed.authorities, first.authorities);
-        assert_eq!(judge(Some(&renewed), &names(), day(62)), Renewal::None);
+        assert_eq!(evaluate(Some(&renewed), &names(), day(62)), Renewal::None);
 
         let rotated = make_all(Some(&renewed), &names(), day(2500)).unwrap();
-        assert_eq!(judge(Some(&rotated), &names(), day(2501)), Renewal::None);
+        assert_eq!(evaluate(Some(&rotated), &names(), day(2501)), Renewal::None);
         assert!(rotated.authorities.ends_with(&first.authorities));
         assert_eq!(rotated.authorities.matches("BEGIN CERTIFICATE").count(), 2);
         let again = make_all(Some(&rotated), &names(), day(5000)).unwrap();

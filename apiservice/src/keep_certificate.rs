@@ -12,14 +12,14 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::certificate::{
-    IssueError, Material, Renewal, ServingNames, expiry, judge, make_all, make_leaf,
+    IssueError, Material, Renewal, ServingNames, evaluate, expiry, make_all, make_leaf,
 };
 use crate::names::SecretName;
 use crate::stored::{read_material, read_provided, write_material};
 
 /// Between two looks at the Secret. A look needs only the right to get it, and the certificate that
 /// somebody replaced is served within this time.
-const LOOK_INTERVAL: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_secs(30);
 /// The pause after a failure while nothing was ever published: nothing can be served before.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 /// Tries when another process writes the Secret at the same time.
@@ -117,15 +117,15 @@ impl CertificateKeeper {
     /// stays published.
     pub async fn run(self, cancel: CancellationToken) {
         while !cancel.is_cancelled() {
-            let pause = match self.look().await {
-                Ok(()) => LOOK_INTERVAL,
+            let pause = match self.poll().await {
+                Ok(()) => POLL_INTERVAL,
                 Err(error) => {
                     tracing::warn!(
                         error = &error as &dyn std::error::Error,
                         "cannot keep the serving certificate, trying again"
                     );
                     if self.publisher.borrow().is_some() {
-                        LOOK_INTERVAL
+                        POLL_INTERVAL
                     } else {
                         FIRST_RETRY
                     }
@@ -136,7 +136,7 @@ impl CertificateKeeper {
     }
 
     /// Loads, renews if due, publishes if it differs.
-    async fn look(&self) -> Result<(), KeepError> {
+    async fn poll(&self) -> Result<(), KeepError> {
         let serving = match &self.mode {
             TlsMode::SelfManaged(names) => {
                 let material = self.load_or_make(names).await?;
@@ -177,7 +177,7 @@ impl CertificateKeeper {
             let secret = self.get().await?;
             let stored = secret.as_ref().and_then(read_material);
             let now = Timestamp::now();
-            let made = match (judge(stored.as_ref(), names, now), stored) {
+            let made = match (evaluate(stored.as_ref(), names, now), stored) {
                 (Renewal::None, Some(stored)) => return Ok(stored),
                 (Renewal::Leaf(reason), Some(stored)) => {
                     tracing::info!(?reason, secret = %self.secret, "making a serving certificate");

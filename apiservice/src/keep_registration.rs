@@ -18,7 +18,7 @@ const RETRY: Duration = Duration::from_secs(2);
 /// One watch lasts this many seconds; at its end the object is read again.
 const WATCH_SECONDS: u32 = 290;
 /// The pause between two looks while the object goes.
-const REMOVAL_LOOK: Duration = Duration::from_millis(200);
+const REMOVAL_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Keeps one `APIService`.
 pub struct RegistrationKeeper {
@@ -64,8 +64,8 @@ impl RegistrationKeeper {
     /// not before: an object that leads nowhere spoils discovery for the whole cluster.
     pub async fn run(&self, mut certificate: CertificateReader, cancel: CancellationToken) {
         while !cancel.is_cancelled() {
-            let turn = self.turn(&mut certificate);
-            if let Some(Err(error)) = cancel.run_until_cancelled(turn).await {
+            let reconcile_once = self.reconcile_once(&mut certificate);
+            if let Some(Err(error)) = cancel.run_until_cancelled(reconcile_once).await {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
                     apiservice = self.plan.api.object_name(),
@@ -93,7 +93,7 @@ impl RegistrationKeeper {
                 Err(source) => return Err(refused(source)),
             }
             while self.api.get_opt(&name).await.map_err(refused)?.is_some() {
-                tokio::time::sleep(REMOVAL_LOOK).await;
+                tokio::time::sleep(REMOVAL_POLL_INTERVAL).await;
             }
             Ok(())
         };
@@ -104,14 +104,17 @@ impl RegistrationKeeper {
     }
 
     /// Makes the registration true once, then waits until something changes.
-    async fn turn(&self, certificate: &mut CertificateReader) -> Result<(), kube::Error> {
+    async fn reconcile_once(&self, certificate: &mut CertificateReader) -> Result<(), kube::Error> {
         let Some(serving) = certificate.borrow_and_update().clone() else {
             self.wait_for_certificate(certificate).await;
             return Ok(());
         };
         let name = self.plan.api.object_name();
         let seen = self.api.get_opt(&name).await?;
-        let current = match self.plan.judge(seen.as_ref(), serving.ca_bundle.as_deref()) {
+        let current = match self
+            .plan
+            .evaluate(seen.as_ref(), serving.ca_bundle.as_deref())
+        {
             Repair::None => seen,
             Repair::Wait => None,
             Repair::Apply(object) => {

@@ -52,7 +52,7 @@ pub enum Repair {
 impl RegistrationPlan {
     /// Decides what has to be sent, given what was seen. The bundle is PEM; without one the cluster's
     /// own roots count.
-    pub fn judge(&self, seen: Option<&APIService>, ca_bundle: Option<&str>) -> Repair {
+    pub fn evaluate(&self, seen: Option<&APIService>, ca_bundle: Option<&str>) -> Repair {
         let desired = self.desired(ca_bundle);
         match (self.mode, seen) {
             (RegistrationMode::SelfManaged, Some(seen)) if is_true(seen, &desired) => Repair::None,
@@ -184,10 +184,10 @@ mod tests {
     fn whatever_was_changed_is_put_back() {
         let plan = plan(RegistrationMode::SelfManaged);
         let right = plan.desired(Some("pem"));
-        assert_eq!(plan.judge(Some(&right), Some("pem")), Repair::None);
-        assert!(matches!(plan.judge(None, Some("pem")), Repair::Apply(_)));
+        assert_eq!(plan.evaluate(Some(&right), Some("pem")), Repair::None);
+        assert!(matches!(plan.evaluate(None, Some("pem")), Repair::Apply(_)));
         assert!(matches!(
-            plan.judge(Some(&right), Some("new")),
+            plan.evaluate(Some(&right), Some("new")),
             Repair::Apply(_)
         ));
         type Change = fn(&mut APIService);
@@ -202,7 +202,7 @@ mod tests {
             let mut wrong = right.clone();
             change(&mut wrong);
             assert!(
-                matches!(plan.judge(Some(&wrong), Some("pem")), Repair::Apply(_)),
+                matches!(plan.evaluate(Some(&wrong), Some("pem")), Repair::Apply(_)),
                 "{wrong:?}"
             );
         }
@@ -211,14 +211,14 @@ mod tests {
     #[test]
     fn of_an_object_of_somebody_else_only_the_bundle_is_kept() {
         let plan = plan(RegistrationMode::Chart);
-        assert_eq!(plan.judge(None, Some("pem")), Repair::Wait);
+        assert_eq!(plan.evaluate(None, Some("pem")), Repair::Wait);
         let mut rendered = plan.desired(None);
         rendered.spec.as_mut().unwrap().version_priority = 5;
         assert_eq!(
-            plan.judge(Some(&rendered), Some("pem")),
+            plan.evaluate(Some(&rendered), Some("pem")),
             Repair::Patch(json!({"spec": {"caBundle": "cGVt", "insecureSkipTLSVerify": false}}))
         );
         rendered.spec.as_mut().unwrap().ca_bundle = Some(ByteString(b"pem".to_vec()));
-        assert_eq!(plan.judge(Some(&rendered), Some("pem")), Repair::None);
+        assert_eq!(plan.evaluate(Some(&rendered), Some("pem")), Repair::None);
     }
 }

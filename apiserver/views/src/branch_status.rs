@@ -9,7 +9,7 @@ use aggregation::{
 };
 use board::{
     BranchEntry, BranchView, FolderState, IntakeState, JournalState, ProvedBy, Publication,
-    PublicationFault,
+    PublicationErrorKind,
 };
 use futures::future::BoxFuture;
 use jiff::Timestamp;
@@ -386,7 +386,7 @@ fn status(view: &BranchView) -> Status {
         Publication::Waiting { since } => {
             status.ready = false;
             status.reason = Some("Waiting".to_owned());
-            status.message = Some(view.wait_for_a_turn(&text(*since)));
+            status.message = Some(view.queued_for_host(&text(*since)));
         }
         Publication::Failing {
             since,
@@ -434,14 +434,14 @@ fn target_of(name: &str, target: &board::TargetView) -> Target {
     }
 }
 
-fn reason(fault: PublicationFault) -> &'static str {
+fn reason(fault: PublicationErrorKind) -> &'static str {
     match fault {
-        PublicationFault::Unreachable => "Unreachable",
-        PublicationFault::Credential => "Credential",
-        PublicationFault::PushRefused => "PushRefused",
-        PublicationFault::ParentMissing => "ParentMissing",
-        PublicationFault::Contended => "Contended",
-        PublicationFault::Store => "Store",
-        PublicationFault::Signing => "Signing",
+        PublicationErrorKind::Unreachable => "Unreachable",
+        PublicationErrorKind::Credential => "Credential",
+        PublicationErrorKind::PushRefused => "PushRefused",
+        PublicationErrorKind::ParentMissing => "ParentMissing",
+        PublicationErrorKind::Contended => "Contended",
+        PublicationErrorKind::Store => "Store",
+        PublicationErrorKind::Signing => "Signing",
     }
 }

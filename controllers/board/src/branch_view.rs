@@ -44,7 +44,7 @@ pub struct BranchView {
 
 impl BranchView {
     /// Tells people of a wait for a turn. The moment that it began is given as a text.
-    pub fn wait_for_a_turn(&self, since: &str) -> String {
+    pub fn queued_for_host(&self, since: &str) -> String {
         let host = self.repository.host();
         format!("waits since {since} for a turn at {host}: other branches speak with that host")
     }
@@ -135,7 +135,7 @@ pub enum Publication {
         /// When the trouble began.
         since: Millis,
         /// What kind of trouble.
-        fault: PublicationFault,
+        fault: PublicationErrorKind,
         /// What happened, safe to show.
         message: String,
         /// How many attempts failed.
@@ -147,7 +147,7 @@ pub enum Publication {
 
 /// Why publishing does not work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PublicationFault {
+pub enum PublicationErrorKind {
     /// The server could not be reached, or did not answer as one.
     Unreachable,
     /// The server did not accept the credential.

@@ -17,7 +17,7 @@ pub mod source_view;
 
 pub use branch_view::{
     BaseView, BranchView, CollectionProgress, FolderState, IntakeState, JournalState, LayoutView,
-    ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationFault, PushView,
+    ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind, PushView,
     Retention, TargetView, WindowView,
 };
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};

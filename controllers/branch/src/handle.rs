@@ -10,9 +10,9 @@ use crate::message::BranchMessage;
 use crate::shell::Clock;
 
 /// How many payload messages may wait.
-pub(crate) const PAYLOAD_ROOM: usize = 128;
+pub(crate) const PAYLOAD_CAPACITY: usize = 128;
 /// How many places are kept free for messages that must never wait for payload.
-pub(crate) const LIFECYCLE_ROOM: usize = 32;
+pub(crate) const LIFECYCLE_CAPACITY: usize = 32;
 
 /// The branch writer is gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -31,7 +31,7 @@ pub struct BranchHandle {
 /// A message on its way, with the room that it takes up.
 pub(crate) struct Envelope {
     pub(crate) arrived: model::Now,
-    pub(crate) letter: Letter,
+    pub(crate) letter: InboxItem,
     /// Told once the letter is in the machine, and a change in the journal as well.
     pub(crate) taken: Option<oneshot::Sender<()>>,
     /// Given back when the letter is in the machine.
@@ -39,7 +39,7 @@ pub(crate) struct Envelope {
 }
 
 /// What an envelope holds.
-pub(crate) enum Letter {
+pub(crate) enum InboxItem {
     /// A change, which gets its number when it is taken.
     Delivery(Box<Delivery>),
     /// A message for the machine.
@@ -68,7 +68,7 @@ impl BranchHandle {
         &self,
         delivery: Delivery,
     ) -> Result<impl Future<Output = Result<(), Closed>> + Send + use<>, Closed> {
-        self.payload(Letter::Delivery(Box::new(delivery))).await
+        self.payload(InboxItem::Delivery(Box::new(delivery))).await
     }
 
     /// Hands over the complete set of a collection, in the manner of [`offer`](Self::offer).
@@ -77,19 +77,19 @@ impl BranchHandle {
     /// Returns [`Closed`] when the branch writer has ended.
     pub async fn snapshot(&self, snapshot: Snapshot) -> Result<(), Closed> {
         let message = BranchMessage::Snapshot(Box::new(snapshot));
-        self.payload(Letter::Message(message)).await?.await
+        self.payload(InboxItem::Message(message)).await?.await
     }
 
     /// Tells the branch writer something that carries no content. Never waits for payload.
     ///
     /// # Errors
     /// Returns [`Closed`] when the branch writer has ended.
-    pub async fn tell(&self, message: BranchMessage) -> Result<(), Closed> {
+    pub async fn notify(&self, message: BranchMessage) -> Result<(), Closed> {
         debug_assert!(
             !message.is_payload(),
             "payload goes through offer or snapshot"
         );
-        self.send(Letter::Message(message), None, None).await
+        self.send(InboxItem::Message(message), None, None).await
     }
 
     /// Replaces the way to the remote, after a credential changed; the next cycle uses it.
@@ -97,7 +97,7 @@ impl BranchHandle {
     /// # Errors
     /// Returns [`Closed`] when the branch writer has ended.
     pub async fn use_remote(&self, remote: Box<dyn repository::Remote>) -> Result<(), Closed> {
-        self.send(Letter::Remote(remote), None, None).await
+        self.send(InboxItem::Remote(remote), None, None).await
     }
 
     /// Says whether the branch takes nothing in at the moment.
@@ -107,7 +107,7 @@ impl BranchHandle {
 
     async fn payload(
         &self,
-        letter: Letter,
+        letter: InboxItem,
     ) -> Result<impl Future<Output = Result<(), Closed>> + Send + use<>, Closed> {
         let mut intake = self.intake.clone();
         intake
@@ -125,7 +125,7 @@ impl BranchHandle {
 
     async fn send(
         &self,
-        letter: Letter,
+        letter: InboxItem,
         taken: Option<oneshot::Sender<()>>,
         room: Option<OwnedSemaphorePermit>,
     ) -> Result<(), Closed> {

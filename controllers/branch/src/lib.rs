@@ -1,32 +1,25 @@
-//! The branch writer: one actor decides, commits and publishes every write of one branch.
+//! The branch writer: one actor that commits and pushes every write of one branch.
 //!
-//! The life of a write, in order: [`handle`] takes a [`message`] in; [`state`] is the pure machine that
-//! opens and closes commit windows, keeps what is decided and not yet published, and says when a cycle
-//! runs; [`cycle`] is the one Git job: it looks at the remote, plans on the tip, commits in memory, pushes
-//! with compare-and-swap and replays when the branch moved; [`journal`] keeps on the disk what is accepted until it is
-//! settled; [`shell`] joins them and decides nothing; [`turns`] bounds
-//! how many such jobs speak with one host at once; [`report`] turns the state into what readers see. [`record`] writes down what the machine was fed, so
-//! that a run can be replayed.
+//! [`handle`] receives messages and [`shell`] feeds them to the pure state machine of the `machine` crate, then
+//! carries out its effects. [`cycle`] is the Git job: it reads the remote's refs, plans on the tip, commits in memory,
+//! pushes with compare-and-swap and replays when the branch has moved. [`journal`] keeps accepted writes on disk until
+//! they are settled, and [`host_limiter`] limits the concurrent sessions with one host.
 //!
 //! This crate does not know Kubernetes: targets, authors and collections are values from `model`.
 
 pub mod cycle;
-pub mod effect;
 pub mod handle;
+pub mod host_limiter;
 pub mod journal;
-pub mod message;
-pub mod message_text;
 pub mod metrics;
 pub mod record;
-mod report;
 pub mod shell;
-pub mod state;
-pub mod turns;
 
 pub use effect::{DropReason, Dropped, Effect, Occurrence};
 pub use handle::{BranchHandle, Closed};
+pub use host_limiter::HostLimiter;
+pub use machine::{commit_message, effect, message, state};
 pub use message::{Accepted, BranchMessage, CommitWindow, Event, TargetConfig};
 pub use repository::{Remote, SigningKey};
-pub use shell::{BranchActor, Clock, Surroundings, SystemClock};
+pub use shell::{BranchActor, Clock, Dependencies, SystemClock};
 pub use state::{BranchIdentity, BranchState, Settings};
-pub use turns::Turns;

@@ -385,7 +385,7 @@ impl BranchMetrics {
             let family = &self.families.cycle_seconds;
             family.with(writer).observe(took.as_secs_f64());
         }
-        let result = match (&outcome.published, &outcome.fault) {
+        let result = match (&outcome.published, &outcome.cycle_error) {
             (Some(_), _) => Some("pushed"),
             (None, Some(_)) if may_push => Some("failed"),
             _ => None,
@@ -407,12 +407,14 @@ impl BranchMetrics {
         let nothing_landed = match result {
             DraftResult::FolderRefused(_) => true,
             DraftResult::Suspended => false,
-            DraftResult::Judged(verdict) => verdict.write.is_none() && !verdict.refused.is_empty(),
+            DraftResult::Classified(verdict) => {
+                verdict.write.is_none() && !verdict.refused.is_empty()
+            }
         };
         if nothing_landed {
             self.note_failure(draft.target_key(), draft.source());
         }
-        let DraftResult::Judged(verdict) = result else {
+        let DraftResult::Classified(verdict) = result else {
             return;
         };
         self.note_verdict(draft.target_key(), verdict);
@@ -526,7 +528,7 @@ impl BranchMetrics {
         for (listing, count) in &verdict.tally.listings {
             of_target(listings, listing.as_str(), *count);
         }
-        for (reason, count) in &verdict.tally.sealed {
+        for (reason, count) in &verdict.tally.encrypted {
             of_target(encryptions, reason.as_str(), *count);
         }
     }

@@ -12,18 +12,18 @@ use model::{GitBranchKey, TargetKey};
 use crate::order::{BranchSigning, SigningSource};
 
 /// A target on the branch that it writes: one that moves to another branch has keys on both for a while.
-pub(crate) type Place = (GitBranchKey, TargetKey);
+pub(crate) type TargetOnBranch = (GitBranchKey, TargetKey);
 
 /// The keys of every target, as they were last ordered.
 #[derive(Clone, Default)]
 pub(crate) struct Keys {
-    held: Arc<ArcSwap<BTreeMap<Place, Held>>>,
+    held: Arc<ArcSwap<BTreeMap<TargetOnBranch, TargetKeys>>>,
     signing: Arc<ArcSwap<BTreeMap<GitBranchKey, SigningSource>>>,
 }
 
 /// The keys of one target.
 #[derive(Clone)]
-struct Held {
+struct TargetKeys {
     encryption: Arc<Encryption>,
     /// Whether it was mirrored no more when the keys were last taken.
     left: bool,
@@ -41,7 +41,7 @@ impl Keys {
     /// publish: what was decided may have to be sealed again on another commit.
     pub(crate) fn set(
         &self,
-        orders: impl Iterator<Item = (Place, Option<Arc<Encryption>>)>,
+        orders: impl Iterator<Item = (TargetOnBranch, Option<Arc<Encryption>>)>,
         publishes: impl Fn(&GitBranchKey) -> bool,
     ) {
         let mut held = BTreeMap::clone(&self.held.load());
@@ -51,7 +51,7 @@ impl Keys {
             match encryption {
                 Some(encryption) => {
                     let left = false;
-                    held.insert(place, Held { encryption, left });
+                    held.insert(place, TargetKeys { encryption, left });
                 }
                 None => drop(held.remove(&place)),
             }
@@ -107,7 +107,7 @@ mod tests {
         TargetKey::new(namespace, ObjectName::new("apps").unwrap())
     }
 
-    fn ordered(on: &str, is_encrypted: bool) -> (Place, Option<Arc<Encryption>>) {
+    fn ordered(on: &str, is_encrypted: bool) -> (TargetOnBranch, Option<Arc<Encryption>>) {
         let encryption = is_encrypted.then(Arc::default);
         ((branch(on), target()), encryption)
     }

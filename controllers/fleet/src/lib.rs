@@ -6,11 +6,10 @@
 //! `Directory`. It decides nothing about permissions and knows no Git and no Kubernetes objects.
 //!
 //! Read [`order`] (what can be asked for), then `placement` (which target is where), `restarts` (when an actor
-//! that broke down starts again), `supervisor` (the one loop), `crew` (how an actor is started) and `stores`
+//! that broke down starts again), `supervisor` (the one loop), `workers` (how an actor is started) and `stores`
 //! (what branch writers leave on the disk).
 
 mod catalogs;
-mod crew;
 mod keyring;
 pub mod order;
 mod placement;
@@ -18,6 +17,7 @@ mod restarts;
 mod sink;
 mod stores;
 mod supervisor;
+mod workers;
 
 pub use order::{
     BranchOrder, BranchSigning, FleetGone, FleetHandle, MirrorOrder, RemoteFactory, SigningSource,

@@ -119,7 +119,7 @@ pub(crate) enum Command {
     ForgetBranch(GitBranchKey, Uid),
     Sign(GitBranchKey, Option<BranchSigning>),
     Protect(GitBranchKey, JournalKey),
-    Look(GitBranchKey),
+    Refresh(GitBranchKey),
     KeepSource(Box<SourceOrder>),
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
@@ -200,8 +200,8 @@ impl FleetHandle {
     ///
     /// # Errors
     /// Fails when the fleet has ended.
-    pub async fn look(&self, key: &GitBranchKey) -> Result<(), FleetGone> {
-        self.send(Command::Look(key.clone())).await
+    pub async fn refresh(&self, key: &GitBranchKey) -> Result<(), FleetGone> {
+        self.send(Command::Refresh(key.clone())).await
     }
 
     /// Keeps a source running. Another stamp replaces it.

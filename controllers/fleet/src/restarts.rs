@@ -14,7 +14,7 @@ const STEADY: Duration = Duration::from_secs(600);
 
 /// Who an actor works for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Who {
+pub(crate) enum ActorKey {
     Branch(GitBranchKey),
     Source(KubeProviderKey),
 }
@@ -22,8 +22,8 @@ pub(crate) enum Who {
 /// The starts that are waited for, each with what is to be started.
 #[derive(Debug)]
 pub(crate) struct Restarts<T> {
-    waiting: BTreeMap<Who, (Instant, T)>,
-    failures: BTreeMap<Who, u32>,
+    waiting: BTreeMap<ActorKey, (Instant, T)>,
+    failures: BTreeMap<ActorKey, u32>,
 }
 
 impl<T> Default for Restarts<T> {
@@ -37,7 +37,7 @@ impl<T> Default for Restarts<T> {
 
 impl<T> Restarts<T> {
     /// Starts it later: the more often it failed in a row, the later. `ran` is how long it ran before.
-    pub(crate) fn later(&mut self, who: Who, what: T, ran: Duration, now: Instant) {
+    pub(crate) fn later(&mut self, who: ActorKey, what: T, ran: Duration, now: Instant) {
         let failures = self.failures.entry(who.clone()).or_default();
         *failures = if ran >= STEADY {
             1
@@ -51,7 +51,7 @@ impl<T> Restarts<T> {
     }
 
     /// Replaces what is started, without bringing the start forward. Gives it back if no start is waited for.
-    pub(crate) fn replace(&mut self, who: &Who, what: T) -> Option<T> {
+    pub(crate) fn replace(&mut self, who: &ActorKey, what: T) -> Option<T> {
         match self.waiting.get_mut(who) {
             None => Some(what),
             Some((_, waiting)) => {
@@ -62,7 +62,7 @@ impl<T> Restarts<T> {
     }
 
     /// Forgets that it ever failed, and returns what is not started any more.
-    pub(crate) fn forget(&mut self, who: &Who) -> Option<T> {
+    pub(crate) fn forget(&mut self, who: &ActorKey) -> Option<T> {
         self.failures.remove(who);
         self.waiting.remove(who).map(|(_, what)| what)
     }
@@ -90,8 +90,8 @@ mod tests {
 
     use super::*;
 
-    fn live() -> Who {
-        Who::Branch(GitBranchKey::new(
+    fn live() -> ActorKey {
+        ActorKey::Branch(GitBranchKey::new(
             Namespace::new("team-a").unwrap(),
             ObjectName::new("live").unwrap(),
         ))

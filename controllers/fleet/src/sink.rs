@@ -31,7 +31,7 @@ impl Sink for BranchSink {
 
     fn forget(&self, target: TargetKey, collection: Collection) -> BoxFuture<'_, Handover> {
         let message = BranchMessage::ForgetCollection { target, collection };
-        Box::pin(async move { answer(self.0.tell(message).await) })
+        Box::pin(async move { answer(self.0.notify(message).await) })
     }
 
     fn intake_paused(&self) -> bool {

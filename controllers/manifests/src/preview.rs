@@ -29,7 +29,7 @@ pub fn diff_file(tree: FileTree<'_>, edit: &FileEdit) -> Result<String, ReadErro
     };
     let after = match &edit.content {
         FileContent::Plain(bytes) => Some(bytes.as_slice()),
-        FileContent::Sealed(_) | FileContent::Removed => None,
+        FileContent::Encrypted(_) | FileContent::Removed => None,
     };
     let old = before.map_or_else(String::new, |bytes| {
         String::from_utf8_lossy(bytes).into_owned()
@@ -45,7 +45,7 @@ pub fn diff_file(tree: FileTree<'_>, edit: &FileEdit) -> Result<String, ReadErro
         }
     };
     let hidden = match edit.content {
-        FileContent::Sealed(_) => Some("Encrypted content differs"),
+        FileContent::Encrypted(_) => Some("Encrypted content differs"),
         FileContent::Plain(_) | FileContent::Removed if edit.held_secret => {
             Some("Content with a secret differs")
         }

@@ -110,9 +110,9 @@ impl Change {
     }
 
     /// Judges once more whether the object is sensitive. What was stays so.
-    pub fn judge(&mut self, sensitivity: &Sensitivity) {
+    pub fn classify(&mut self, sensitivity: &Sensitivity) {
         match self {
-            Self::Upsert { object, .. } => Arc::make_mut(object).judge(sensitivity),
+            Self::Upsert { object, .. } => Arc::make_mut(object).classify(sensitivity),
             Self::Remove { served, .. } if sensitivity.is_sensitive(&served.type_id) => {
                 Arc::make_mut(served).sensitive = true;
             }

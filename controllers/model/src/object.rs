@@ -213,7 +213,7 @@ impl DesiredObject {
     }
 
     /// Judges once more whether the object must be encrypted. What had to be stays so.
-    pub fn judge(&mut self, sensitivity: &Sensitivity) {
+    pub fn classify(&mut self, sensitivity: &Sensitivity) {
         if !self.is_sensitive() && sensitivity.is_sensitive(&self.served.type_id) {
             Arc::make_mut(&mut self.served).sensitive = true;
         }
@@ -238,7 +238,7 @@ impl DesiredObject {
     }
 
     /// Computes digests and size once all other fields are set.
-    pub(crate) fn seal(mut self) -> Self {
+    pub(crate) fn finish(mut self) -> Self {
         let mut hasher = Sha256::new();
         hasher.update(&self.content);
         self.content_digest = ObjectDigest::of(hasher.clone());

@@ -11,7 +11,6 @@ pub mod environment;
 pub mod flags;
 pub mod logging;
 pub mod metrics;
-pub mod offline;
 pub mod process;
 pub mod servers;
 pub mod settings;

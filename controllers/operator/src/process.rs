@@ -11,20 +11,15 @@ use tokio_util::sync::CancellationToken;
 use crate::environment::Environment;
 use crate::flags::{Command, Page, Parsed, ValidationError, parse};
 use crate::settings::Settings;
-use crate::{build_info, docs, logging, offline, wiring};
-
-/// Something failed while running.
-pub(crate) const FAILED: u8 = 1;
-
-/// The command line or the environment is wrong.
-pub(crate) const WRONG_INPUT: u8 = 2;
+use crate::{build_info, docs, logging, wiring};
+use offline::{FAILED, WRONG_INPUT, complain};
 
 /// How many threads serve everything that waits, at most; they get half of the cores. What takes long has threads of its
 /// own, so that more of these would cost memory and wake each other for nothing.
 const WORKERS: usize = 4;
 
 /// How long jobs on threads of their own may take to end after everything else has.
-const LAST_JOBS: Duration = Duration::from_secs(3);
+const BLOCKING_JOBS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Does what the command line asks for and returns how it ended.
 pub fn run(words: impl IntoIterator<Item = String>, environment: &Environment) -> ExitCode {
@@ -90,7 +85,7 @@ fn serve(settings: Settings) -> anyhow::Result<()> {
         ended
     });
     // Git jobs were told to end; one that hangs in the disk or the resolver does not keep the process.
-    runtime.shutdown_timeout(LAST_JOBS);
+    runtime.shutdown_timeout(BLOCKING_JOBS_TIMEOUT);
     ended?;
     tracing::info!("stopped");
     Ok(())
@@ -144,10 +139,4 @@ fn fail(error: &anyhow::Error) -> ExitCode {
     tracing::error!("{error:#}");
     complain(&format!("failed: {error:#}"));
     ExitCode::from(FAILED)
-}
-
-/// Writes a line to standard error. When even that fails there is nobody left to tell.
-pub(crate) fn complain(text: &str) {
-    let mut out = std::io::stderr().lock();
-    drop(writeln!(out, "{text}"));
 }

@@ -53,13 +53,13 @@ type BranchId = (RepositoryId, BranchName);
 #[derive(Debug, Default)]
 struct Contest {
     /// In order of age.
-    line: BTreeSet<Place>,
+    line: BTreeSet<Rank>,
     hold: Option<Hold>,
 }
 
 /// The order of candidates: creation, then uid.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct Rank {
     created_at: Millis,
     uid: Uid,
     key: GitBranchKey,
@@ -67,7 +67,7 @@ struct Place {
 
 #[derive(Debug)]
 struct Hold {
-    by: Place,
+    by: Rank,
     /// Whether the holder's writer drains, so that the branch can go to somebody else.
     ending: bool,
 }
@@ -79,7 +79,7 @@ impl BranchClaims {
     /// it and nobody older is in line. An older candidate makes a younger holder give up.
     pub fn offer(&mut self, candidate: &Candidate) -> ClaimState {
         let id = (candidate.repository.clone(), candidate.branch.clone());
-        let place = Place {
+        let place = Rank {
             created_at: candidate.created_at,
             uid: candidate.uid.clone(),
             key: candidate.key.clone(),
@@ -174,7 +174,7 @@ impl BranchClaims {
 
     /// Ends what the GitBranch had under another repository or as another incarnation. Returns whether it is
     /// free to enter `id`; it is not while a writer of its own still drains.
-    fn leave_other_than(&mut self, id: &BranchId, place: &Place) -> bool {
+    fn leave_other_than(&mut self, id: &BranchId, place: &Rank) -> bool {
         let Some(current) = self.places.get(&place.key) else {
             return true;
         };
@@ -182,7 +182,7 @@ impl BranchClaims {
         let Some(contest) = self.contests.get_mut(current) else {
             return true;
         };
-        let is_own = |other: &Place| other.key == place.key;
+        let is_own = |other: &Rank| other.key == place.key;
         contest
             .line
             .retain(|other| !is_own(other) || (!moved && other == place));
@@ -220,7 +220,7 @@ impl BranchClaims {
 impl Contest {
     /// Gives a free branch to `asking` when it is the first in line, and makes a holder that is not the first
     /// give it up. Only the one that asks can take it: the grants of the others were checked longer ago.
-    fn settle(&mut self, asking: &Place) {
+    fn settle(&mut self, asking: &Rank) {
         let Some(first) = self.line.first() else {
             return;
         };

@@ -6,7 +6,7 @@ use std::fmt;
 use model::{Namespace, RefusalCode, TypeId};
 
 use crate::grants::{Admission, GrantHolder};
-use crate::wording::joined;
+use crate::message_format::joined;
 
 /// One entry of `clusterResources`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

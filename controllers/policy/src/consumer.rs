@@ -6,7 +6,7 @@ use std::fmt;
 use model::selector::{InvalidSelector, Requirement};
 use model::{Namespace, ObjectName, Selector};
 
-use crate::wording::joined;
+use crate::message_format::joined;
 
 /// The labels of a Namespace of the control cluster.
 pub type Labels = BTreeMap<String, String>;

@@ -7,8 +7,8 @@ use model::{Actor, Namespace, ObjectName, Refusal, RefusalCode, RefusalScope};
 use crate::branch_pattern::BranchPattern;
 use crate::cluster_resources::{ClusterResource, ClusterResourceUnion};
 use crate::consumer::{Consumer, ConsumerNamespaces};
+use crate::message_format::{joined, quoted};
 use crate::source_scope::{NamespaceScope, NamespaceUnion};
-use crate::wording::{joined, quoted};
 
 /// One entry of a grant list: whom it admits, and to what.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -23,9 +23,9 @@ pub mod in_cluster;
 pub mod overlap;
 
 pub mod conditions;
+mod message_format;
 pub mod readiness;
 pub mod status_floor;
-mod wording;
 
 pub use audit_route::{AuditRoute, RouteCarrier, RouteTooLong};
 pub use branch_claim::{BranchClaims, Candidate, ClaimState};

@@ -7,7 +7,7 @@
 use model::{FolderPath, Layout, RenderRoot};
 
 use crate::conditions::{ConditionSet, ConditionStatus, PROGRESSING, SUCCEEDED, Verdict};
-use crate::wording::joined;
+use crate::message_format::joined;
 
 mod gates;
 mod problem;

@@ -6,7 +6,7 @@ use std::fmt;
 use model::{InvalidName, Namespace, RefusalCode};
 
 use crate::grants::{Admission, GrantHolder};
-use crate::wording::{joined, quoted};
+use crate::message_format::{joined, quoted};
 
 /// One entry of `sourceNamespaces` or `applierNamespaces`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

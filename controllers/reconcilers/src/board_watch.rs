@@ -13,14 +13,14 @@ use policy::status_floor::FLOOR;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::routes::{Wake, Wakes};
 
 /// How long a change on the board may wait for others, so that a busy branch costs one status a second.
-const GATHER: Duration = Duration::from_secs(1);
+const DEBOUNCE: Duration = Duration::from_secs(1);
 
 /// How long a change may wait that only says how many edits wait to be published, while some do before and after it.
-const GATHER_COUNTS: Duration = Duration::from_secs(5);
+const COUNTS_DEBOUNCE: Duration = Duration::from_secs(5);
 
 /// Whom to wake, and how long each may wait.
 type WakesWithin = BTreeMap<Wake, Duration>;
@@ -125,7 +125,11 @@ async fn next_change<T>(reader: &mut Reader<T>, Streak(changes): Streak) -> Opti
         tokio::time::sleep(PAUSE).await;
     }
     let is_live = reader.changed().await;
-    let before = if since.elapsed() < GATHER { changes } else { 0 };
+    let before = if since.elapsed() < DEBOUNCE {
+        changes
+    } else {
+        0
+    };
     is_live.then_some(Streak(before.saturating_add(1)))
 }
 
@@ -148,7 +152,7 @@ impl Seen {
             .collect();
         for key in gone {
             if let Some(view) = self.branches.remove(&key) {
-                wakes.insert(Wake::GitBranch(Place::from(&key)), GATHER);
+                wakes.insert(Wake::GitBranch(NamespacedName::from(&key)), DEBOUNCE);
                 wakes.extend(view.targets.keys().map(target).map(soon));
             }
         }
@@ -186,8 +190,8 @@ impl Seen {
 /// Says whom a new view of a branch concerns: open windows and queues concern no status.
 fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchView) -> WakesWithin {
     let mut wakes = WakesWithin::new();
-    if let Some(within) = before.map_or(Some(GATHER), |before| status_due(before, now)) {
-        wakes.insert(Wake::GitBranch(Place::from(key)), within);
+    if let Some(within) = before.map_or(Some(DEBOUNCE), |before| status_due(before, now)) {
+        wakes.insert(Wake::GitBranch(NamespacedName::from(key)), within);
     }
     let shared = |view: &BranchView| (view.publication.clone(), view.intake);
     let all = before.is_none_or(|before| shared(before) != shared(now));
@@ -198,9 +202,9 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
             // A push ends what there was to gather, and pushes keep their distance by themselves.
             wakes.insert(target(key), Duration::ZERO);
         } else if all || old.is_none_or(|old| !is_same_but_for_counts(old, view)) {
-            wakes.insert(target(key), GATHER);
+            wakes.insert(target(key), DEBOUNCE);
         } else if old != Some(view) {
-            wakes.insert(target(key), GATHER_COUNTS);
+            wakes.insert(target(key), COUNTS_DEBOUNCE);
         }
     }
     wakes
@@ -209,16 +213,16 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
 /// Says how soon the status of a GitBranch has to follow its view, if at all.
 fn status_due(before: &BranchView, now: &BranchView) -> Option<Duration> {
     if before.publication != now.publication || before.journal != now.journal {
-        return Some(GATHER);
+        return Some(DEBOUNCE);
     }
     match (&before.base, &now.base) {
         (before, now) if before == now => None,
         // The proof before either went out, so that the floor keeps this one back, or waits for a look that takes both.
         (Some(before), Some(now)) => {
             let passed = now.proved_at.saturating_sub(before.proved_at);
-            Some(Duration::from_millis(FLOOR.saturating_sub(passed)).max(GATHER))
+            Some(Duration::from_millis(FLOOR.saturating_sub(passed)).max(DEBOUNCE))
         }
-        (None, _) | (_, None) => Some(GATHER),
+        (None, _) | (_, None) => Some(DEBOUNCE),
     }
 }
 
@@ -245,7 +249,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
 }
 
 fn soon(wake: Wake) -> (Wake, Duration) {
-    (wake, GATHER)
+    (wake, DEBOUNCE)
 }
 
 /// Says whom a new view of a source concerns.
@@ -256,33 +260,33 @@ fn source_wakes(before: Option<&SourceView>, now: &SourceView) -> WakesWithin {
     for (key, streams) in &now.targets {
         let old = before.and_then(|before| before.get(key));
         if all || old != Some(streams) {
-            wakes.insert(target(key), GATHER);
+            wakes.insert(target(key), DEBOUNCE);
             let rules = streams
                 .rules
                 .keys()
                 .chain(old.iter().flat_map(|old| old.rules.keys()));
-            wakes.extend(rules.map(|rule| soon(Wake::WatchRule(Place::from(rule)))));
+            wakes.extend(rules.map(|rule| soon(Wake::WatchRule(NamespacedName::from(rule)))));
         }
     }
     wakes
 }
 
 fn target(key: &TargetKey) -> Wake {
-    Wake::GitTarget(Place::from(key))
+    Wake::GitTarget(NamespacedName::from(key))
 }
 
 #[cfg(test)]
 mod tests {
     use board::{
-        ApiHealth, IntakeState, JournalState, Publication, PublicationFault, TargetStreams,
+        ApiHealth, IntakeState, JournalState, Publication, PublicationErrorKind, TargetStreams,
         TargetView,
     };
     use model::{BranchName, RepositoryUrl};
 
     use super::*;
 
-    fn place(name: &str) -> Place {
-        Place::named("ns", name).unwrap()
+    fn place(name: &str) -> NamespacedName {
+        NamespacedName::named("ns", name).unwrap()
     }
 
     fn view(targets: &[(&str, usize)]) -> BranchView {
@@ -315,7 +319,7 @@ mod tests {
 
     fn wakes(before: &BranchView, now: &BranchView) -> Vec<Wake> {
         let wakes = branch_wakes(&now.key, Some(before), now);
-        assert!(wakes.values().all(|within| *within == GATHER));
+        assert!(wakes.values().all(|within| *within == DEBOUNCE));
         wakes.into_keys().collect()
     }
 
@@ -326,10 +330,10 @@ mod tests {
             let wakes = branch_wakes(&now.key, Some(&before), &now);
             wakes.get(&Wake::GitTarget(place("a"))).copied()
         };
-        assert_eq!(within(0, 1), Some(GATHER));
-        assert_eq!(within(1, 2), Some(GATHER_COUNTS));
-        assert_eq!(within(7, 2), Some(GATHER_COUNTS));
-        assert_eq!(within(2, 0), Some(GATHER));
+        assert_eq!(within(0, 1), Some(DEBOUNCE));
+        assert_eq!(within(1, 2), Some(COUNTS_DEBOUNCE));
+        assert_eq!(within(7, 2), Some(COUNTS_DEBOUNCE));
+        assert_eq!(within(2, 0), Some(DEBOUNCE));
         assert_eq!(within(2, 2), None);
     }
 
@@ -365,7 +369,7 @@ mod tests {
         }
         assert_eq!(delay_after(Duration::ZERO).await, PAUSE);
         assert_eq!(delay_after(Duration::ZERO).await, PAUSE);
-        assert_eq!(delay_after(GATHER).await, Duration::ZERO);
+        assert_eq!(delay_after(DEBOUNCE).await, Duration::ZERO);
         assert_eq!(delay_after(Duration::ZERO).await, Duration::ZERO);
     }
 
@@ -380,13 +384,13 @@ mod tests {
             }),
             ..view(&[])
         };
-        assert_eq!(status_due(&view(&[]), &at(0)), Some(GATHER));
+        assert_eq!(status_due(&view(&[]), &at(0)), Some(DEBOUNCE));
         assert_eq!(status_due(&at(0), &at(0)), None);
         assert_eq!(
             status_due(&at(0), &at(5_000)),
             Some(Duration::from_secs(55))
         );
-        assert_eq!(status_due(&at(0), &at(90_000)), Some(GATHER));
+        assert_eq!(status_due(&at(0), &at(90_000)), Some(DEBOUNCE));
     }
 
     #[test]
@@ -404,7 +408,7 @@ mod tests {
         );
         let failing = Publication::Failing {
             since: 1,
-            fault: PublicationFault::Unreachable,
+            fault: PublicationErrorKind::Unreachable,
             message: "m".to_owned(),
             attempts: 1,
             retry_at: 2,

@@ -8,21 +8,21 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::routes::{Wake, Wakes};
 
 /// How many questions may wait.
-const INBOX: usize = 32;
+const INBOX_CAPACITY: usize = 32;
 
 /// Asks the desk. Cheap to clone.
 #[derive(Debug, Clone)]
-pub(crate) struct ClaimDesk {
-    questions: mpsc::Sender<(Question, oneshot::Sender<ClaimState>)>,
+pub(crate) struct ClaimRegistry {
+    questions: mpsc::Sender<(ClaimRequest, oneshot::Sender<ClaimState>)>,
 }
 
 /// What a GitBranch wants of its claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Question {
+pub(crate) enum ClaimRequest {
     /// It is admitted and proved: enter it, or ask again.
     Offer(Box<Candidate>),
     /// It is not admitted any more, or going away.
@@ -35,17 +35,17 @@ pub(crate) enum Question {
 
 /// The end that the desk reads.
 #[derive(Debug)]
-pub(crate) struct Questions(mpsc::Receiver<(Question, oneshot::Sender<ClaimState>)>);
+pub(crate) struct ClaimRequests(mpsc::Receiver<(ClaimRequest, oneshot::Sender<ClaimState>)>);
 
 /// Creates the two ends of the desk.
-pub(crate) fn desk() -> (ClaimDesk, Questions) {
-    let (questions, receiver) = mpsc::channel(INBOX);
-    (ClaimDesk { questions }, Questions(receiver))
+pub(crate) fn registry() -> (ClaimRegistry, ClaimRequests) {
+    let (questions, receiver) = mpsc::channel(INBOX_CAPACITY);
+    (ClaimRegistry { questions }, ClaimRequests(receiver))
 }
 
-impl ClaimDesk {
+impl ClaimRegistry {
     /// Asks, and returns where the GitBranch stands afterwards.
-    pub(crate) async fn ask(&self, question: Question) -> Result<ClaimState, Failure> {
+    pub(crate) async fn ask(&self, question: ClaimRequest) -> Result<ClaimState, Failure> {
         let stopped = || Failure::Stopped("the claim desk");
         let (answer, answered) = oneshot::channel();
         self.questions
@@ -57,7 +57,7 @@ impl ClaimDesk {
 }
 
 /// Answers questions until the token is cancelled, and wakes everybody else whom an answer concerns.
-pub(crate) async fn serve(mut questions: Questions, wakes: Wakes, shutdown: CancellationToken) {
+pub(crate) async fn serve(mut questions: ClaimRequests, wakes: Wakes, shutdown: CancellationToken) {
     let mut claims = BranchClaims::default();
     loop {
         let question = tokio::select! { biased;
@@ -77,26 +77,26 @@ pub(crate) async fn serve(mut questions: Questions, wakes: Wakes, shutdown: Canc
         if state != before {
             for rival in &concerned {
                 wakes
-                    .send(Wake::GitBranch(Place::from(rival)), Duration::ZERO)
+                    .send(Wake::GitBranch(NamespacedName::from(rival)), Duration::ZERO)
                     .await;
             }
         }
     }
 }
 
-fn decide(claims: &mut BranchClaims, question: Question) -> ClaimState {
+fn decide(claims: &mut BranchClaims, question: ClaimRequest) -> ClaimState {
     match question {
-        Question::Offer(candidate) => claims.offer(&candidate),
-        Question::Withdraw(key) => claims.withdraw(&key),
-        Question::Released(key) => {
+        ClaimRequest::Offer(candidate) => claims.offer(&candidate),
+        ClaimRequest::Withdraw(key) => claims.withdraw(&key),
+        ClaimRequest::Released(key) => {
             claims.released(&key);
             claims.state_of(&key)
         }
-        Question::Show(key) => claims.state_of(&key),
+        ClaimRequest::Show(key) => claims.state_of(&key),
     }
 }
 
-impl Question {
+impl ClaimRequest {
     fn key(&self) -> &GitBranchKey {
         match self {
             Self::Offer(candidate) => &candidate.key,
@@ -114,7 +114,7 @@ mod tests {
 
     fn candidate(name: &str, created_at: u64) -> Candidate {
         Candidate {
-            key: GitBranchKey::from(&Place::named("team-a", name).unwrap()),
+            key: GitBranchKey::from(&NamespacedName::named("team-a", name).unwrap()),
             uid: Uid::new(name).unwrap(),
             created_at,
             repository: RepositoryUrl::new("https://git.example.com/repo")
@@ -127,29 +127,33 @@ mod tests {
     #[tokio::test]
     async fn an_older_claim_wakes_the_holder_and_the_freed_branch_wakes_the_older_one() {
         let (wakes, mut inboxes) = Wakes::channels();
-        let (desk, questions) = desk();
+        let (registry, questions) = registry();
         let shutdown = CancellationToken::new();
         let mut tasks = JoinSet::new();
         tasks.spawn(serve(questions, wakes, shutdown.clone()));
         let (old, young) = (candidate("old", 1), candidate("young", 2));
-        let offer = |candidate: &Candidate| Question::Offer(Box::new(candidate.clone()));
-        assert_eq!(desk.ask(offer(&young)).await.unwrap(), ClaimState::Holds);
+        let offer = |candidate: &Candidate| ClaimRequest::Offer(Box::new(candidate.clone()));
+        assert_eq!(
+            registry.ask(offer(&young)).await.unwrap(),
+            ClaimState::Holds
+        );
         let behind = ClaimState::Waits {
             behind: Some(young.key.clone()),
         };
-        assert_eq!(desk.ask(offer(&old)).await.unwrap(), behind);
+        assert_eq!(registry.ask(offer(&old)).await.unwrap(), behind);
         assert_eq!(
             inboxes.git_branch.recv().await.unwrap().place,
-            Place::from(&young.key)
+            NamespacedName::from(&young.key)
         );
-        desk.ask(Question::Released(young.key.clone()))
+        registry
+            .ask(ClaimRequest::Released(young.key.clone()))
             .await
             .unwrap();
         assert_eq!(
             inboxes.git_branch.recv().await.unwrap().place,
-            Place::from(&old.key)
+            NamespacedName::from(&old.key)
         );
-        assert_eq!(desk.ask(offer(&old)).await.unwrap(), ClaimState::Holds);
+        assert_eq!(registry.ask(offer(&old)).await.unwrap(), ClaimState::Holds);
         shutdown.cancel();
         tasks.join_next().await.unwrap().unwrap();
     }

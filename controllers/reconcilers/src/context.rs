@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use branch::Turns;
+use branch::HostLimiter;
 use crds::{GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
 use fleet::FleetHandle;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
@@ -10,11 +10,11 @@ use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource, ResourceExt};
 use model::Millis;
 
-use crate::claims::ClaimDesk;
-use crate::events::Herald;
+use crate::claims::ClaimRegistry;
+use crate::events::EventRecorder;
 use crate::failure::Failure;
 use crate::fingerprint_key::FingerprintKeys;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::routes::Wakes;
 use crate::settings::Settings;
 
@@ -23,14 +23,14 @@ pub(crate) struct Context {
     pub(crate) client: Client,
     pub(crate) stores: Stores,
     pub(crate) fleet: FleetHandle,
-    pub(crate) desk: ClaimDesk,
-    pub(crate) herald: Herald,
+    pub(crate) registry: ClaimRegistry,
+    pub(crate) event_recorder: EventRecorder,
     pub(crate) wakes: Wakes,
     pub(crate) settings: Settings,
     pub(crate) fingerprint_key: FingerprintKeys,
     pub(crate) clock: Arc<dyn branch::Clock>,
     /// Bounds how many reconcilers ask one Git host at once.
-    pub(crate) asking: Turns,
+    pub(crate) asking: HostLimiter,
 }
 
 /// Every configuration object and every Namespace of the control cluster, as last seen.
@@ -51,7 +51,7 @@ impl Context {
     }
 
     /// Returns the API of a kind in one namespace.
-    pub(crate) fn api<K>(&self, place: &Place) -> Api<K>
+    pub(crate) fn api<K>(&self, place: &NamespacedName) -> Api<K>
     where
         K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
     {
@@ -59,7 +59,7 @@ impl Context {
     }
 
     /// Reads a Secret. Secrets are not watched, so that no value of them is kept.
-    pub(crate) async fn secret(&self, place: &Place) -> Result<Option<Secret>, Failure> {
+    pub(crate) async fn secret(&self, place: &NamespacedName) -> Result<Option<Secret>, Failure> {
         let api: Api<Secret> = self.api(place);
         api.get_opt(place.name.as_str())
             .await
@@ -67,7 +67,10 @@ impl Context {
     }
 
     /// Reads a ConfigMap.
-    pub(crate) async fn config_map(&self, place: &Place) -> Result<Option<ConfigMap>, Failure> {
+    pub(crate) async fn config_map(
+        &self,
+        place: &NamespacedName,
+    ) -> Result<Option<ConfigMap>, Failure> {
         let api: Api<ConfigMap> = self.api(place);
         api.get_opt(place.name.as_str())
             .await
@@ -77,7 +80,7 @@ impl Context {
 
 impl Stores {
     /// Returns the Namespace of an object.
-    pub(crate) fn namespace_of(&self, place: &Place) -> Option<Arc<Namespace>> {
+    pub(crate) fn namespace_of(&self, place: &NamespacedName) -> Option<Arc<Namespace>> {
         self.namespaces
             .get(&kube::runtime::reflector::ObjectRef::new(
                 place.namespace.as_str(),
@@ -85,62 +88,62 @@ impl Stores {
     }
 
     /// Returns the GitBranches that go through a GitProvider.
-    pub(crate) fn branches_through(&self, provider: &Place) -> Vec<Place> {
+    pub(crate) fn branches_through(&self, provider: &NamespacedName) -> Vec<NamespacedName> {
         let through = |branch: &GitBranch| git_provider_of(branch).as_ref() == Some(provider);
         places(self.git_branches.state_filter(through))
     }
 
     /// Returns the GitTargets that write a GitBranch.
-    pub(crate) fn targets_on(&self, branch: &Place) -> Vec<Arc<GitTarget>> {
+    pub(crate) fn targets_on(&self, branch: &NamespacedName) -> Vec<Arc<GitTarget>> {
         self.git_targets
             .state_filter(|target| git_branch_of(target).as_ref() == Some(branch))
     }
 
     /// Returns the GitTargets that mirror through a KubeProvider.
-    pub(crate) fn targets_through(&self, provider: &Place) -> Vec<Arc<GitTarget>> {
+    pub(crate) fn targets_through(&self, provider: &NamespacedName) -> Vec<Arc<GitTarget>> {
         self.git_targets
             .state_filter(|target| kube_provider_of(target).as_ref() == Some(provider))
     }
 
     /// Returns the WatchRules that feed a GitTarget.
-    pub(crate) fn rules_of(&self, target: &Place) -> Vec<Arc<WatchRule>> {
+    pub(crate) fn rules_of(&self, target: &NamespacedName) -> Vec<Arc<WatchRule>> {
         self.watch_rules
             .state_filter(|rule| git_target_of(rule).as_ref() == Some(target))
     }
 }
 
 /// Returns where the objects are.
-pub(crate) fn places<K: ResourceExt>(objects: Vec<Arc<K>>) -> Vec<Place> {
+pub(crate) fn places<K: ResourceExt>(objects: Vec<Arc<K>>) -> Vec<NamespacedName> {
     objects
         .iter()
-        .filter_map(|object| Place::of(object.as_ref()))
+        .filter_map(|object| NamespacedName::of(object.as_ref()))
         .collect()
 }
 
 /// Returns the GitProvider that a GitBranch names.
-pub(crate) fn git_provider_of(branch: &GitBranch) -> Option<Place> {
+pub(crate) fn git_provider_of(branch: &GitBranch) -> Option<NamespacedName> {
     let own = branch.namespace()?;
     let reference = &branch.spec.git_provider_ref;
-    Place::named(reference.namespace_or(&own), &reference.name)
+    NamespacedName::named(reference.namespace_or(&own), &reference.name)
 }
 
 /// Returns the GitBranch that a GitTarget names.
-pub(crate) fn git_branch_of(target: &GitTarget) -> Option<Place> {
+pub(crate) fn git_branch_of(target: &GitTarget) -> Option<NamespacedName> {
     let own = target.namespace()?;
     let reference = &target.spec.git_branch_ref;
-    Place::named(reference.namespace_or(&own), &reference.name)
+    NamespacedName::named(reference.namespace_or(&own), &reference.name)
 }
 
 /// Returns the KubeProvider that a GitTarget names.
-pub(crate) fn kube_provider_of(target: &GitTarget) -> Option<Place> {
+pub(crate) fn kube_provider_of(target: &GitTarget) -> Option<NamespacedName> {
     let own = target.namespace()?;
     let reference = &target.spec.kube_provider_ref;
-    Place::named(reference.namespace_or(&own), &reference.name)
+    NamespacedName::named(reference.namespace_or(&own), &reference.name)
 }
 
 /// Returns the GitTarget that a WatchRule names.
-pub(crate) fn git_target_of(rule: &WatchRule) -> Option<Place> {
-    Place::named(&rule.namespace()?, &rule.spec.git_target_ref.name)
+pub(crate) fn git_target_of(rule: &WatchRule) -> Option<NamespacedName> {
+    NamespacedName::named(&rule.namespace()?, &rule.spec.git_target_ref.name)
 }
 
 /// Returns the value of the annotation that asks for a fresh look, when it was not acted on yet.

@@ -23,14 +23,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::convert::conditions;
 use crate::metrics::{Dropped, DroppedEvents};
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// How many Events of reconcilers may wait to be written.
 const ROOM: usize = 1024;
 /// How long one Event may take, so that a server that does not answer does not hold up the others.
 const ONE_WRITE: Duration = Duration::from_secs(10);
 /// How long what still waits may take when the process stops.
-const LAST_WRITES: Duration = Duration::from_secs(5);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many Events are remembered, so that a repeated one is counted instead of written anew.
 const REMEMBERED: usize = 256;
 /// The longest message that is written; the API server takes 1024 bytes.
@@ -40,7 +40,7 @@ const COMPONENT: &str = "gitops-reverser";
 
 /// What people should hear about one object.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct News {
+pub(crate) struct PendingEvent {
     pub(crate) about: ObjectReference,
     /// Whether somebody should look.
     pub(crate) warning: bool,
@@ -50,20 +50,20 @@ pub(crate) struct News {
 
 /// Sends news. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Herald {
-    news: mpsc::Sender<News>,
+pub(crate) struct EventRecorder {
+    news: mpsc::Sender<PendingEvent>,
     dropped: DroppedEvents,
 }
 
-impl Herald {
+impl EventRecorder {
     /// Creates a herald and the end that an [`EventWriter`] reads.
-    pub(crate) fn new(dropped: DroppedEvents) -> (Self, mpsc::Receiver<News>) {
+    pub(crate) fn new(dropped: DroppedEvents) -> (Self, mpsc::Receiver<PendingEvent>) {
         let (news, receiver) = mpsc::channel(ROOM);
         (Self { news, dropped }, receiver)
     }
 
     /// Sends news without waiting; too many at once are dropped and counted.
-    pub(crate) fn tell(&self, news: News) {
+    pub(crate) fn emit(&self, news: PendingEvent) {
         if let Err(error) = self.news.try_send(news) {
             self.dropped.note(Dropped::TooManyWait);
             tracing::debug!(%error, "an Event is dropped");
@@ -80,7 +80,7 @@ impl Herald {
         let Some(news) = news_of_ready(object, before, after) else {
             return;
         };
-        self.tell(news);
+        self.emit(news);
     }
 }
 
@@ -88,12 +88,12 @@ fn news_of_ready<K: Resource<DynamicType = ()>>(
     object: &K,
     before: &[Condition],
     after: &[Condition],
-) -> Option<News> {
+) -> Option<PendingEvent> {
     let now = conditions::ready(after)?;
     if conditions::ready(before).is_some_and(|before| before.status == now.status) {
         return None;
     }
-    Some(News {
+    Some(PendingEvent {
         about: object.object_ref(&()),
         warning: now.status != "True",
         reason: now.reason.clone(),
@@ -102,7 +102,7 @@ fn news_of_ready<K: Resource<DynamicType = ()>>(
 }
 
 /// Words what a branch writer, or who removes what one left, reports.
-pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> News {
+pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> PendingEvent {
     match occurrence {
         Occurrence::Published {
             commit,
@@ -116,7 +116,7 @@ pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> News {
             if *count > shown.len() {
                 shown.push(format!("and {} more", count - shown.len()));
             }
-            News {
+            PendingEvent {
                 about,
                 warning: false,
                 reason: "Committed".to_owned(),
@@ -133,14 +133,14 @@ pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> News {
                 .as_ref()
                 .map(|id| format!("{id}: "))
                 .unwrap_or_default();
-            News {
+            PendingEvent {
                 about,
                 warning: true,
                 reason: refusal.code.as_str().to_owned(),
                 message: format!("{object}{refusal}"),
             }
         }
-        Occurrence::GivenUp { count, .. } => News {
+        Occurrence::GivenUp { count, .. } => PendingEvent {
             about,
             warning: true,
             reason: "WritesDropped".to_owned(),
@@ -172,12 +172,12 @@ pub(crate) struct EventWriter {
     /// The GitTargets, to say whom an occurrence is about.
     pub(crate) git_targets: Store<GitTarget>,
     /// What reconcilers say.
-    pub(crate) news: mpsc::Receiver<News>,
+    pub(crate) news: mpsc::Receiver<PendingEvent>,
     /// What branch writers report.
     pub(crate) occurrences: mpsc::Receiver<Occurrence>,
     pub(crate) dropped: DroppedEvents,
     /// What was written last: the Event's name and how often it was counted.
-    pub(crate) written: VecDeque<(News, String, i32)>,
+    pub(crate) written: VecDeque<(PendingEvent, String, i32)>,
 }
 
 impl EventWriter {
@@ -202,12 +202,12 @@ impl EventWriter {
                 self.write(news).await;
             }
         };
-        if tokio::time::timeout(LAST_WRITES, last).await.is_err() {
+        if tokio::time::timeout(FLUSH_TIMEOUT, last).await.is_err() {
             tracing::warn!("ending with Events that are not written");
         }
     }
 
-    fn next_waiting(&mut self) -> Option<News> {
+    fn next_waiting(&mut self) -> Option<PendingEvent> {
         if let Ok(news) = self.news.try_recv() {
             return Some(news);
         }
@@ -220,18 +220,18 @@ impl EventWriter {
     }
 
     /// Nobody hears about a GitTarget that is gone.
-    fn word(&self, occurrence: &Occurrence) -> Option<News> {
+    fn word(&self, occurrence: &Occurrence) -> Option<PendingEvent> {
         let target = match occurrence {
             Occurrence::Published { target, .. } | Occurrence::Refused { target, .. } => target,
             Occurrence::GivenUp { branch, uid, .. } => {
                 return Some(news_of(occurrence, branch_reference(branch, uid)));
             }
         };
-        let object = Place::from(target).find(&self.git_targets)?;
+        let object = NamespacedName::from(target).find(&self.git_targets)?;
         Some(news_of(occurrence, object.object_ref(&())))
     }
 
-    async fn write(&mut self, news: News) {
+    async fn write(&mut self, news: PendingEvent) {
         let Some(namespace) = news.about.namespace.clone() else {
             return;
         };
@@ -260,8 +260,8 @@ impl EventWriter {
     async fn put(
         &self,
         api: &Api<Event>,
-        news: &News,
-        known: Option<(News, String, i32)>,
+        news: &PendingEvent,
+        known: Option<(PendingEvent, String, i32)>,
     ) -> Result<(String, i32), kube::Error> {
         if let Some((_, name, count)) = known {
             match repeat(api, &name, count + 1).await {
@@ -286,7 +286,11 @@ struct Named {
     name: String,
 }
 
-async fn create(api: &Api<Event>, instance: &str, news: &News) -> Result<String, kube::Error> {
+async fn create(
+    api: &Api<Event>,
+    instance: &str,
+    news: &PendingEvent,
+) -> Result<String, kube::Error> {
     let event = event(news, instance, Time(jiff::Timestamp::now()));
     let body = serde_json::to_vec(&event).map_err(kube::Error::SerdeError)?;
     let request = Request::new(api.resource_url()).create(&PostParams::default(), body);
@@ -302,7 +306,7 @@ async fn repeat(api: &Api<Event>, name: &str, count: i32) -> Result<(), kube::Er
         .map(|_| ())
 }
 
-fn event(news: &News, instance: &str, now: Time) -> Event {
+fn event(news: &PendingEvent, instance: &str, now: Time) -> Event {
     let mut message = news.message.clone();
     if message.len() > LONGEST_MESSAGE {
         let end = (0..=LONGEST_MESSAGE)
@@ -355,7 +359,7 @@ mod tests {
     use super::*;
 
     fn target() -> TargetKey {
-        TargetKey::from(&Place::named("team-a", "apps").unwrap())
+        TargetKey::from(&NamespacedName::named("team-a", "apps").unwrap())
     }
 
     fn config_map(name: &str) -> ResourceId {
@@ -368,7 +372,7 @@ mod tests {
 
     #[test]
     fn changes_that_went_with_their_branch_are_counted_for_whoever_asks_about_it() {
-        let branch = GitBranchKey::from(&Place::named("team-a", "live").unwrap());
+        let branch = GitBranchKey::from(&NamespacedName::named("team-a", "live").unwrap());
         let occurrence = Occurrence::GivenUp {
             branch: branch.clone(),
             uid: Uid::new("u").unwrap(),
@@ -484,9 +488,9 @@ mod tests {
     fn what_finds_no_room_is_counted() {
         let mut registrar = Registrar::new("test");
         let dropped = DroppedEvents::register(&mut registrar).unwrap();
-        let (herald, _unread) = Herald::new(dropped);
+        let (event_recorder, _unread) = EventRecorder::new(dropped);
         for _ in 0..ROOM + 2 {
-            herald.tell(News {
+            event_recorder.emit(PendingEvent {
                 about: ObjectReference::default(),
                 warning: false,
                 reason: String::new(),
@@ -533,7 +537,7 @@ mod tests {
 
     #[test]
     fn a_long_message_is_cut_at_a_character() {
-        let news = News {
+        let news = PendingEvent {
             about: ObjectReference::default(),
             warning: false,
             reason: "A".to_owned(),

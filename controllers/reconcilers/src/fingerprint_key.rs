@@ -11,7 +11,7 @@ use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};
 use model::Namespace;
 use rand::Rng as _;
-use sealing::FingerprintKey;
+use sops::FingerprintKey;
 use tokio::sync::OnceCell;
 
 use crate::failure::Failure;
@@ -29,7 +29,7 @@ pub(crate) struct FingerprintKeys {
 
 /// Why there is no key.
 #[derive(Debug)]
-pub(crate) enum KeyFault {
+pub(crate) enum KeyError {
     /// A person has to change something.
     Unusable(String),
     /// The API server did not answer; it is asked again.
@@ -42,13 +42,13 @@ impl FingerprintKeys {
         &self,
         client: &Client,
         namespace: &Namespace,
-    ) -> Result<FingerprintKey, KeyFault> {
+    ) -> Result<FingerprintKey, KeyError> {
         let key = self.key.get_or_try_init(|| obtain(client, namespace)).await;
         key.cloned()
     }
 }
 
-async fn obtain(client: &Client, namespace: &Namespace) -> Result<FingerprintKey, KeyFault> {
+async fn obtain(client: &Client, namespace: &Namespace) -> Result<FingerprintKey, KeyError> {
     let api: Api<Secret> = Api::namespaced(client.clone(), namespace.as_str());
     if let Some(secret) = api.get_opt(SECRET).await.map_err(failed(namespace))? {
         return read(&secret, namespace);
@@ -81,26 +81,26 @@ fn secret(bytes: &[u8]) -> Secret {
     }
 }
 
-fn read(secret: &Secret, namespace: &Namespace) -> Result<FingerprintKey, KeyFault> {
+fn read(secret: &Secret, namespace: &Namespace) -> Result<FingerprintKey, KeyError> {
     let bytes = secret.data.as_ref().and_then(|data| data.get(ENTRY));
     let key = bytes.and_then(|bytes| FingerprintKey::new(&bytes.0));
     key.ok_or_else(|| {
-        KeyFault::Unusable(format!(
+        KeyError::Unusable(format!(
             "Secret {namespace}/{SECRET} has no entry {ENTRY} of {} bytes; delete the Secret, and it is made anew",
             FingerprintKey::BYTES
         ))
     })
 }
 
-fn failed(namespace: &Namespace) -> impl Fn(kube::Error) -> KeyFault {
+fn failed(namespace: &Namespace) -> impl Fn(kube::Error) -> KeyError {
     move |error| match error {
         kube::Error::Api(status) if status.is_forbidden() || status.is_not_found() => {
-            KeyFault::Unusable(format!(
+            KeyError::Unusable(format!(
                 "Secret {namespace}/{SECRET} cannot be read or made: {}; give the operator get and create on Secrets there",
                 status.message
             ))
         }
-        error => KeyFault::Api(Failure::api("for the key of fingerprints")(error)),
+        error => KeyError::Api(Failure::api("for the key of fingerprints")(error)),
     }
 }
 
@@ -114,7 +114,7 @@ mod tests {
         assert!(read(&secret(&[7; 32]), &namespace).is_ok());
         for bytes in [&[7; 31][..], &[]] {
             let fault = read(&secret(bytes), &namespace).unwrap_err();
-            let KeyFault::Unusable(text) = fault else {
+            let KeyError::Unusable(text) = fault else {
                 panic!("{fault:?}")
             };
             assert!(

@@ -7,7 +7,7 @@ use repository::{Limits, ProxyPolicy};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::settings::{KubeConfigPolicy, Settings};
 
 /// The wall time of every look.
@@ -31,9 +31,9 @@ pub(crate) fn settings() -> Settings {
 }
 
 /// Reads `namespace/name`.
-pub(crate) fn place(text: &str) -> Place {
+pub(crate) fn place(text: &str) -> NamespacedName {
     let (namespace, name) = text.split_once('/').unwrap();
-    Place::named(namespace, name).unwrap()
+    NamespacedName::named(namespace, name).unwrap()
 }
 
 /// Makes an object; its uid is its place. `more` is merged over it.

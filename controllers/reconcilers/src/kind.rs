@@ -12,15 +12,16 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::schedule::Schedule;
 
 /// How many wake-ups may wait. The loop takes them at once, so a sender hardly ever waits.
-const INBOX: usize = 256;
+const INBOX_CAPACITY: usize = 256;
 /// How many objects of one kind are looked at side by side.
-const AT_ONCE: usize = 16;
-/// When an object is looked at again after a failure.
-const AFTER_FAILURE: Duration = Duration::from_secs(10);
+const MAX_CONCURRENT_RECONCILES: usize = 16;
+/// The wait after the first failed reconcile of an object. It doubles with each further one.
+const MIN_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 /// One kind of configuration object.
 pub(crate) trait Kind: Send + Sync + 'static {
@@ -33,7 +34,7 @@ pub(crate) trait Kind: Send + Sync + 'static {
     /// Looks at one object, brings about what follows, and says when to look again.
     fn reconcile(
         &self,
-        place: &Place,
+        place: &NamespacedName,
         memory: &mut Self::Memory,
     ) -> impl Future<Output = Result<Next, Failure>> + Send;
 }
@@ -50,13 +51,13 @@ pub(crate) enum Next {
 /// A wake-up for one object, and how long it may wait for others to join it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WakeUp {
-    pub(crate) place: Place,
+    pub(crate) place: NamespacedName,
     pub(crate) within: Duration,
 }
 
 /// Creates the two ends of a kind's inbox.
 pub(crate) fn inbox() -> (mpsc::Sender<WakeUp>, mpsc::Receiver<WakeUp>) {
-    mpsc::channel(INBOX)
+    mpsc::channel(INBOX_CAPACITY)
 }
 
 /// Runs one kind until the token is cancelled. Looks that are under way are dropped then: each of them can
@@ -66,11 +67,12 @@ pub(crate) async fn run<K: Kind>(
     inbox: mpsc::Receiver<WakeUp>,
     shutdown: CancellationToken,
 ) {
-    let looks = Looks {
+    let looks = ReconcileLoop {
         kind,
         started: Instant::now(),
         schedule: Schedule::default(),
         memories: BTreeMap::new(),
+        failures: BTreeMap::new(),
         running: JoinSet::new(),
         who: BTreeMap::new(),
     };
@@ -78,19 +80,21 @@ pub(crate) async fn run<K: Kind>(
 }
 
 /// What a look gives back: the memory that it was lent, and when to look again.
-type Look<M> = (M, Result<Next, Failure>);
+type Reconciled<M> = (M, Result<Next, Failure>);
 
-struct Looks<K: Kind> {
+struct ReconcileLoop<K: Kind> {
     kind: Arc<K>,
     started: Instant,
     schedule: Schedule,
     /// A memory is here or with the look that is under way.
-    memories: BTreeMap<Place, K::Memory>,
-    running: JoinSet<Look<K::Memory>>,
-    who: BTreeMap<Id, Place>,
+    memories: BTreeMap<NamespacedName, K::Memory>,
+    /// How many reconciles of each object have failed in a row.
+    failures: BTreeMap<NamespacedName, u32>,
+    running: JoinSet<Reconciled<K::Memory>>,
+    who: BTreeMap<Id, NamespacedName>,
 }
 
-impl<K: Kind> Looks<K> {
+impl<K: Kind> ReconcileLoop<K> {
     async fn run(mut self, mut inbox: mpsc::Receiver<WakeUp>, shutdown: CancellationToken) {
         loop {
             self.start_due();
@@ -122,28 +126,28 @@ impl<K: Kind> Looks<K> {
         let at = self
             .schedule
             .next_due()
-            .filter(|_| self.running.len() < AT_ONCE)?;
+            .filter(|_| self.running.len() < MAX_CONCURRENT_RECONCILES)?;
         Some(self.started + Duration::from_millis(at))
     }
 
     fn start_due(&mut self) {
-        while self.running.len() < AT_ONCE {
+        while self.running.len() < MAX_CONCURRENT_RECONCILES {
             let Some(place) = self.schedule.take(self.now()) else {
                 return;
             };
             let mut memory = self.memories.remove(&place).unwrap_or_default();
             let kind = Arc::clone(&self.kind);
-            let look_at = place.clone();
-            let look = async move {
-                let outcome = kind.reconcile(&look_at, &mut memory).await;
+            let name_to_reconcile = place.clone();
+            let ls_remote = async move {
+                let outcome = kind.reconcile(&name_to_reconcile, &mut memory).await;
                 (memory, outcome)
             };
-            let id = self.running.spawn(look).id();
+            let id = self.running.spawn(ls_remote).id();
             self.who.insert(id, place);
         }
     }
 
-    fn take_end(&mut self, ended: Result<(Id, Look<K::Memory>), JoinError>) {
+    fn take_end(&mut self, ended: Result<(Id, Reconciled<K::Memory>), JoinError>) {
         let id = match &ended {
             Ok((id, _)) => *id,
             Err(error) => error.id(),
@@ -151,6 +155,7 @@ impl<K: Kind> Looks<K> {
         let Some(place) = self.who.remove(&id) else {
             return;
         };
+        let failures = self.failures.remove(&place).unwrap_or(0);
         let again = match ended {
             Ok((_, (memory, Ok(Next::After(wait))))) => {
                 self.memories.insert(place.clone(), memory);
@@ -160,15 +165,24 @@ impl<K: Kind> Looks<K> {
             Ok((_, (memory, Err(failure)))) => {
                 self.memories.insert(place.clone(), memory);
                 tracing::warn!(kind = K::NAME, %place, "cannot reconcile: {}", chain(&failure));
-                Some(AFTER_FAILURE)
+                Some(self.back_off(&place, failures))
             }
             Err(error) => {
                 tracing::error!(kind = K::NAME, %place, %error, "a reconcile broke down");
-                Some(AFTER_FAILURE)
+                Some(self.back_off(&place, failures))
             }
         };
         let at = again.map(|wait| self.now().saturating_add(millis(wait)));
         self.schedule.done(place, at);
+    }
+
+    /// Counts a failure after `earlier` ones in a row and returns how long to wait.
+    fn back_off(&mut self, name: &NamespacedName, earlier: u32) -> Duration {
+        self.failures
+            .insert(name.clone(), earlier.saturating_add(1));
+        MIN_BACKOFF
+            .saturating_mul(2_u32.saturating_pow(earlier))
+            .min(MAX_BACKOFF)
     }
 }
 
@@ -207,7 +221,11 @@ mod tests {
         const NAME: &'static str = "Counting";
         type Memory = u32;
 
-        async fn reconcile(&self, place: &Place, memory: &mut u32) -> Result<Next, Failure> {
+        async fn reconcile(
+            &self,
+            place: &NamespacedName,
+            memory: &mut u32,
+        ) -> Result<Next, Failure> {
             *memory += 1;
             let _closed = self.0.send((place.to_string(), *memory));
             match place.name.as_str() {
@@ -227,7 +245,7 @@ mod tests {
         let mut tasks = JoinSet::new();
         tasks.spawn(run(Arc::new(Counting(reports)), receiver, shutdown.clone()));
         let wake_up = WakeUp {
-            place: Place::named("ns", name).unwrap(),
+            place: NamespacedName::named("ns", name).unwrap(),
             within: Duration::ZERO,
         };
         sender.send(wake_up.clone()).await.unwrap();

@@ -14,8 +14,8 @@ use repository::{HostKeyTrust, KnownHosts, KnownHostsError};
 
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::place::Place;
-use crate::remote_access::{AccessFault, incarnation};
+use crate::place::NamespacedName;
+use crate::remote_access::{AccessError, incarnation};
 use crate::settings::Settings;
 
 /// Whose host keys are believed.
@@ -50,10 +50,10 @@ struct Source {
 /// Finds the host keys of a GitProvider with an SSH URL; others need none.
 pub(crate) async fn read(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     provider: &GitProvider,
-    secret: Option<(&Place, &Secret)>,
-) -> Result<Result<HostKeys, AccessFault>, Failure> {
+    secret: Option<(&NamespacedName, &Secret)>,
+) -> Result<Result<HostKeys, AccessError>, Failure> {
     let is_ssh =
         RepositoryUrl::new(&provider.spec.url).is_ok_and(|url| url.scheme() == Scheme::Ssh);
     if !is_ssh {
@@ -64,7 +64,7 @@ pub(crate) async fn read(
     {
         return Ok(source
             .believe()
-            .map_err(|error| AccessFault::SecretMalformed {
+            .map_err(|error| AccessError::SecretMalformed {
                 secret: place.clone(),
                 problem: error.to_string(),
             }));
@@ -80,7 +80,7 @@ pub(crate) async fn read(
     Ok(match found {
         Some(source) => source
             .believe()
-            .map_err(|error| AccessFault::HostKeys(error.to_string())),
+            .map_err(|error| AccessError::HostKeys(error.to_string())),
         None => nothing_known(&context.settings),
     })
 }
@@ -88,21 +88,21 @@ pub(crate) async fn read(
 /// Reads what `spec.knownHostsRef` names; `None` when it names nothing or what it names has no host keys.
 async fn referenced(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     provider: &GitProvider,
-) -> Result<Result<Option<Source>, AccessFault>, Failure> {
+) -> Result<Result<Option<Source>, AccessError>, Failure> {
     let Some(reference) = &provider.spec.known_hosts_ref else {
         return Ok(Ok(None));
     };
     let kind = reference.kind.unwrap_or(KnownHostsKind::ConfigMap);
     let missing = || {
         let kind = kind.as_str();
-        AccessFault::HostKeys(format!(
+        AccessError::HostKeys(format!(
             "spec.knownHostsRef names {kind} {}, which does not exist",
             reference.name
         ))
     };
-    let Some(named) = Place::named(place.namespace.as_str(), &reference.name) else {
+    let Some(named) = NamespacedName::named(place.namespace.as_str(), &reference.name) else {
         return Ok(Err(missing()));
     };
     Ok(match kind {
@@ -122,14 +122,15 @@ async fn default_source(context: &Context) -> Result<Option<Source>, Failure> {
     let Some(name) = &context.settings.default_known_hosts else {
         return Ok(None);
     };
-    let Some(place) = Place::named(context.settings.namespace.as_str(), name.as_str()) else {
+    let Some(place) = NamespacedName::named(context.settings.namespace.as_str(), name.as_str())
+    else {
         return Ok(None);
     };
     let map = context.config_map(&place).await?;
     Ok(map.and_then(|map| of_config_map(&place, &map)))
 }
 
-fn of_secret(place: &Place, secret: &Secret, keys: &[&str]) -> Option<Source> {
+fn of_secret(place: &NamespacedName, secret: &Secret, keys: &[&str]) -> Option<Source> {
     let data = secret.data.as_ref()?;
     let texts = data
         .iter()
@@ -141,7 +142,10 @@ fn of_secret(place: &Place, secret: &Secret, keys: &[&str]) -> Option<Source> {
     })
 }
 
-fn of_config_map(place: &Place, map: &k8s_openapi::api::core::v1::ConfigMap) -> Option<Source> {
+fn of_config_map(
+    place: &NamespacedName,
+    map: &k8s_openapi::api::core::v1::ConfigMap,
+) -> Option<Source> {
     let data = map.data.as_ref()?;
     let texts = data
         .iter()
@@ -171,7 +175,7 @@ impl Source {
     }
 }
 
-fn nothing_known(settings: &Settings) -> Result<HostKeys, AccessFault> {
+fn nothing_known(settings: &Settings) -> Result<HostKeys, AccessError> {
     if settings.allow_missing_known_hosts {
         return Ok(HostKeys {
             trust: HostKeyTrust::Anybody,
@@ -182,7 +186,7 @@ fn nothing_known(settings: &Settings) -> Result<HostKeys, AccessFault> {
         Some(name) => format!("in ConfigMap {}/{name}", settings.namespace),
         None => "in a ConfigMap of --default-known-hosts-configmap, which is not set".to_owned(),
     };
-    Err(AccessFault::HostKeys(format!(
+    Err(AccessError::HostKeys(format!(
         "no host key is known: there is none in known_hosts of the credential Secret, in what spec.knownHostsRef \
          names, and {for_all}; put the output of ssh-keyscan, compared with what the host publishes, into one of them"
     )))
@@ -207,7 +211,7 @@ mod tests {
 
     #[test]
     fn the_first_key_that_is_not_blank_is_read() {
-        let place = Place::named("ns", "s").unwrap();
+        let place = NamespacedName::named("ns", "s").unwrap();
         type Case<'a> = (&'a [(&'a str, &'a str)], Option<&'a str>);
         let cases: [Case<'_>; 5] = [
             (&[("known_hosts", "a"), ("ssh_known_hosts", "b")], Some("a")),

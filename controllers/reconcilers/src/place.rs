@@ -12,12 +12,12 @@ use std::sync::Arc;
 
 /// Namespace and name of a configuration object of any kind.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Place {
+pub(crate) struct NamespacedName {
     pub(crate) namespace: Namespace,
     pub(crate) name: ObjectName,
 }
 
-impl Place {
+impl NamespacedName {
     /// Returns where the object is; `None` for what no API server would have stored in a namespace.
     pub(crate) fn of(object: &impl ResourceExt) -> Option<Self> {
         Self::named(object.namespace()?.as_str(), object.name_any().as_str())
@@ -40,7 +40,7 @@ impl Place {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for NamespacedName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.namespace, self.name)
     }
@@ -50,13 +50,13 @@ impl fmt::Display for Place {
 macro_rules! key_of_kind {
     ($($key:ident),+) => {
         $(
-            impl From<&Place> for $key {
-                fn from(place: &Place) -> Self {
+            impl From<&NamespacedName> for $key {
+                fn from(place: &NamespacedName) -> Self {
                     Self::new(place.namespace.clone(), place.name.clone())
                 }
             }
 
-            impl From<&$key> for Place {
+            impl From<&$key> for NamespacedName {
                 fn from(key: &$key) -> Self {
                     Self { namespace: key.namespace.clone(), name: key.name.clone() }
                 }

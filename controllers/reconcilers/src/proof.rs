@@ -12,16 +12,16 @@ pub(crate) struct Proof {
     /// When, in wall time.
     pub(crate) at: Millis,
     /// What came out.
-    pub(crate) result: Result<(), ProofFault>,
+    pub(crate) result: Result<(), ProofError>,
     /// How many in a row failed, this one included.
     pub(crate) failures: u32,
     /// A random number, by which waits differ so that not everybody asks a host at the same moment.
-    pub(crate) dice: u64,
+    pub(crate) rng: u64,
 }
 
 /// Why a proof failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ProofFault {
+pub(crate) struct ProofError {
     /// What happened, safe to show.
     pub(crate) message: String,
     /// Whether it fails until somebody changes something.
@@ -40,7 +40,7 @@ impl Proof {
     /// Returns how long the proof stands before it is made anew: the steady interval while it succeeds, and
     /// from `first` on twice as long each time while it fails, up to five minutes, so that a server is not hammered.
     /// A tenth of a wait is left to chance. A wait that the server asked for is never cut short.
-    pub(crate) fn stands_for(&self, steady: Duration, first: Duration) -> Duration {
+    pub(crate) fn valid_for(&self, steady: Duration, first: Duration) -> Duration {
         let Err(fault) = &self.result else {
             return steady;
         };
@@ -58,16 +58,16 @@ impl Proof {
     /// Returns as much of a time as the dice say.
     fn part_of(&self, whole: Duration) -> Duration {
         let millis = u64::try_from(whole.as_millis()).unwrap_or(u64::MAX);
-        Duration::from_millis(self.dice.checked_rem(millis).unwrap_or(0))
+        Duration::from_millis(self.rng.checked_rem(millis).unwrap_or(0))
     }
 
-    /// Counts a failure on top of the proof before it. `dice` is a random number.
+    /// Counts a failure on top of the proof before it. `rng` is a random number.
     pub(crate) fn after(
         before: Option<&Self>,
         stamp: String,
         at: Millis,
-        result: Result<(), ProofFault>,
-        dice: u64,
+        result: Result<(), ProofError>,
+        rng: u64,
     ) -> Self {
         let earlier = before
             .filter(|before| before.stamp == stamp)
@@ -78,7 +78,7 @@ impl Proof {
             at,
             result,
             failures,
-            dice,
+            rng,
         }
     }
 
@@ -98,7 +98,7 @@ pub(crate) fn is_due(
     steady: Duration,
     first: Duration,
 ) -> bool {
-    let stands = u64::try_from(last.stands_for(steady, first).as_millis()).unwrap_or(u64::MAX);
+    let stands = u64::try_from(last.valid_for(steady, first).as_millis()).unwrap_or(u64::MAX);
     // A look comes back on the interval itself, so a little earlier counts as on time.
     let due_at = last.at.saturating_add(stands.saturating_sub(500));
     let left_alone = last.not_before().is_some_and(|until| now < until);
@@ -114,7 +114,7 @@ mod tests {
     const FIRST: Duration = Duration::from_secs(10);
 
     fn failed(failures: u32) -> Proof {
-        let fault = ProofFault {
+        let fault = ProofError {
             message: String::new(),
             needs_change: true,
             not_before: None,
@@ -124,7 +124,7 @@ mod tests {
             at: 1_000,
             result: Err(fault),
             failures,
-            dice: 0,
+            rng: 0,
         }
     }
 
@@ -134,7 +134,7 @@ mod tests {
             at: 1_000,
             result: Ok(()),
             failures: 0,
-            dice: 0,
+            rng: 0,
         }
     }
 
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn failures_wait_longer_each_time_up_to_five_minutes() {
         let waits: Vec<u64> = (1..=7)
-            .map(|failures| failed(failures).stands_for(STEADY, FIRST).as_secs())
+            .map(|failures| failed(failures).valid_for(STEADY, FIRST).as_secs())
             .collect();
         assert_eq!(waits, [10, 20, 40, 80, 160, 300, 300]);
         let another = Proof::after(Some(&failed(3)), "a".to_owned(), 5, failed(1).result, 0);
@@ -161,18 +161,18 @@ mod tests {
 
     #[test]
     fn failures_do_not_all_wait_equally_long() {
-        let wait = |dice| Proof { dice, ..failed(6) }.stands_for(STEADY, FIRST);
+        let wait = |rng| Proof { rng, ..failed(6) }.valid_for(STEADY, FIRST);
         assert_eq!(wait(29_999), Duration::from_millis(270_001));
         assert_eq!(wait(30_000), Duration::from_secs(300));
     }
 
     /// A server asked at second 1 to be left alone for ten minutes.
-    fn asked_for_patience(dice: u64) -> Proof {
+    fn asked_for_patience(rng: u64) -> Proof {
         let mut proof = failed(1);
         if let Err(fault) = &mut proof.result {
             fault.not_before = Some(601_000);
         }
-        Proof { dice, ..proof }
+        Proof { rng, ..proof }
     }
 
     #[test]
@@ -184,7 +184,7 @@ mod tests {
         assert!(!due("a", false, 600_900), "not even a little earlier");
         assert!(due("a", false, 601_000));
         assert!(due("b", false, 2_000), "another credential");
-        let wait = |dice| asked_for_patience(dice).stands_for(STEADY, FIRST);
+        let wait = |rng| asked_for_patience(rng).valid_for(STEADY, FIRST);
         assert_eq!(wait(0), Duration::from_secs(600));
         assert_eq!(wait(29_999), Duration::from_millis(629_999));
     }

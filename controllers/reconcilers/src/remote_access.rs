@@ -1,6 +1,6 @@
 //! The way to a Git server: from a GitProvider and its Secret to an endpoint, and asking the server.
 
-use branch::turns::TurnsAtHost;
+use branch::host_limiter::HostPermits;
 use crds::GitProvider;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
@@ -14,8 +14,8 @@ use crate::context::Context;
 use crate::convert::times;
 use crate::failure::Failure;
 use crate::known_hosts::{self, HostKeys};
-use crate::place::Place;
-use crate::proof::{self, Proof, ProofFault};
+use crate::place::NamespacedName;
+use crate::proof::{self, Proof, ProofError};
 use crate::settings::Settings;
 
 /// A way to a Git server that can be tried.
@@ -28,11 +28,14 @@ pub(crate) struct Access {
 
 /// Why there is no way to a Git server. The texts are safe to show.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum AccessFault {
+pub(crate) enum AccessError {
     #[error("Secret {0} does not exist; create it, and it is found by itself")]
-    SecretNotFound(Place),
+    SecretNotFound(NamespacedName),
     #[error("Secret {secret} cannot be used: {problem}")]
-    SecretMalformed { secret: Place, problem: String },
+    SecretMalformed {
+        secret: NamespacedName,
+        problem: String,
+    },
     #[error("spec.url cannot be used: {0}")]
     Url(String),
     #[error("no SSH session is opened: {0}")]
@@ -43,7 +46,7 @@ pub(crate) enum AccessFault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ask {
     /// What it has. Nothing but reading is proved.
-    Look,
+    LsRemote,
     /// To open a push session, which is closed again without a push.
     PushSession,
 }
@@ -51,14 +54,14 @@ pub(crate) enum Ask {
 /// Reads the Secret of a GitProvider and prepares the way to its server.
 pub(crate) async fn read(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     provider: &GitProvider,
-) -> Result<Result<Access, AccessFault>, Failure> {
+) -> Result<Result<Access, AccessError>, Failure> {
     let secret_place = secret_of(place, provider);
     let secret = match &secret_place {
         Some(secret) => match context.secret(secret).await? {
             Some(found) => Some((secret, found)),
-            None => return Ok(Err(AccessFault::SecretNotFound(secret.clone()))),
+            None => return Ok(Err(AccessError::SecretNotFound(secret.clone()))),
         },
         None => None,
     };
@@ -107,12 +110,12 @@ pub(crate) async fn prove(
         Some(last) if !proof::is_due(&last, &access.stamp, asked, now, steady, first) => last,
         last => {
             warn_about_host_keys(&access.endpoint);
-            let turns = context.asking.at_host_of(&access.endpoint.url.id());
-            let answer = ask(access.endpoint.clone(), what, turns).await;
+            let host_limiter = context.asking.at_host_of(&access.endpoint.url.id());
+            let answer = ask(access.endpoint.clone(), what, host_limiter).await;
             let now = context.wall();
             let result = answer.map_err(|failed| failed.fault(now));
-            let dice = rand::random();
-            Proof::after(last.as_ref(), access.stamp.clone(), now, result, dice)
+            let rng = rand::random();
+            Proof::after(last.as_ref(), access.stamp.clone(), now, result, rng)
         }
     };
     *last = Some(proof.clone());
@@ -135,15 +138,15 @@ fn warn_about_host_keys(endpoint: &Endpoint) {
 }
 
 /// Asks a Git server, off the threads that serve others. Dropping the future ends the conversation.
-async fn ask(endpoint: Endpoint, ask: Ask, turns: TurnsAtHost) -> Result<(), Unproven> {
-    let turn = turns.wait().await;
+async fn ask(endpoint: Endpoint, ask: Ask, host_limiter: HostPermits) -> Result<(), Unproven> {
+    let turn = host_limiter.wait().await;
     let cancel = CancellationToken::new();
     let _ends_with_us = cancel.clone().drop_guard();
     let runtime = tokio::runtime::Handle::current();
     let talk = move || -> Result<(), RemoteError> {
         let mut remote = endpoint.remote(runtime, cancel)?;
         match ask {
-            Ask::Look => remote.look()?,
+            Ask::LsRemote => remote.ls_remote()?,
             Ask::PushSession => remote.prove_push()?,
         };
         Ok(())
@@ -164,9 +167,9 @@ enum Unproven {
 
 impl Unproven {
     /// Says what follows from it, at this moment.
-    fn fault(self, now: Millis) -> ProofFault {
+    fn fault(self, now: Millis) -> ProofError {
         let Self::Said(error) = self else {
-            return ProofFault {
+            return ProofError {
                 needs_change: false,
                 message: "the conversation with the server broke down; see the operator's log"
                     .to_owned(),
@@ -174,7 +177,7 @@ impl Unproven {
             };
         };
         let Some(wait) = error.asked_wait() else {
-            return ProofFault {
+            return ProofError {
                 needs_change: error.retry() != Retry::AfterBackoff,
                 message: error.to_string(),
                 not_before: None,
@@ -182,7 +185,7 @@ impl Unproven {
         };
         let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         let until = now.saturating_add(wait);
-        ProofFault {
+        ProofError {
             // Who names a time means that it is over by itself.
             needs_change: false,
             message: format!(
@@ -214,13 +217,16 @@ pub(crate) fn committer(provider: &GitProvider) -> Signature {
     )
 }
 
-fn secret_of(place: &Place, provider: &GitProvider) -> Option<Place> {
+fn secret_of(place: &NamespacedName, provider: &GitProvider) -> Option<NamespacedName> {
     let reference = provider.spec.secret_ref.as_ref()?;
-    Place::named(place.namespace.as_str(), &reference.name)
+    NamespacedName::named(place.namespace.as_str(), &reference.name)
 }
 
-fn credential(secret: &Place, data: &SecretData) -> Result<(Credential, TlsTrust), AccessFault> {
-    let malformed = |error: CredentialError| AccessFault::SecretMalformed {
+fn credential(
+    secret: &NamespacedName,
+    data: &SecretData,
+) -> Result<(Credential, TlsTrust), AccessError> {
+    let malformed = |error: CredentialError| AccessError::SecretMalformed {
         secret: secret.clone(),
         problem: error.to_string(),
     };
@@ -232,14 +238,14 @@ fn credential(secret: &Place, data: &SecretData) -> Result<(Credential, TlsTrust
 /// Prepares the way to a server whose host keys are not known yet.
 fn prepare(
     provider: &GitProvider,
-    secret: Option<(&Place, &Secret)>,
+    secret: Option<(&NamespacedName, &Secret)>,
     (credential, trust): (Credential, TlsTrust),
     settings: &Settings,
-) -> Result<Access, AccessFault> {
+) -> Result<Access, AccessError> {
     let url = RepositoryUrl::new(&provider.spec.url)
-        .map_err(|error| AccessFault::Url(error.to_string()))?;
+        .map_err(|error| AccessError::Url(error.to_string()))?;
     repository::check(&url, &credential, settings.allow_git_http)
-        .map_err(|error| AccessFault::Url(error.to_string()))?;
+        .map_err(|error| AccessError::Url(error.to_string()))?;
     let secret = secret.map(|(_, secret)| incarnation(secret));
     let endpoint = Endpoint {
         url,
@@ -318,8 +324,8 @@ mod tests {
         secret
     }
 
-    fn access(url: &str, secret: &Secret, allow_git_http: bool) -> Result<Access, AccessFault> {
-        let place = Place::named("ns", "git-creds").unwrap();
+    fn access(url: &str, secret: &Secret, allow_git_http: bool) -> Result<Access, AccessError> {
+        let place = NamespacedName::named("ns", "git-creds").unwrap();
         prepare(
             &provider(url),
             Some((&place, secret)),
@@ -378,17 +384,17 @@ mod tests {
         let user_only = secret("1", &[("username", "hunter2")]);
         let fault = access("https://git.example.com/o/r", &user_only, false).unwrap_err();
         assert!(
-            matches!(fault, AccessFault::SecretMalformed { .. }),
+            matches!(fault, AccessError::SecretMalformed { .. }),
             "{fault:?}"
         );
         assert!(!fault.to_string().contains("hunter2"));
         let token = secret("1", &[("bearerToken", "hunter2")]);
         let plain = access("http://git.example.com/o/r", &token, false).unwrap_err();
-        assert!(matches!(plain, AccessFault::Url(_)), "{plain:?}");
+        assert!(matches!(plain, AccessError::Url(_)), "{plain:?}");
         assert!(access("http://git.example.com/o/r", &token, true).is_ok());
         assert!(matches!(
             access("nonsense", &token, false),
-            Err(AccessFault::Url(_))
+            Err(AccessError::Url(_))
         ));
         let no_key = access("git@git.example.com:o/r", &token, true).unwrap_err();
         assert!(

@@ -10,17 +10,17 @@ use tokio::sync::mpsc;
 use crate::context::Stores;
 use crate::follow::Change;
 use crate::kind::{self, WakeUp};
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::{git_branch, git_provider, git_target, kube_provider, watch_rule};
 
 /// One object that should be looked at.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Wake {
-    GitProvider(Place),
-    GitBranch(Place),
-    KubeProvider(Place),
-    GitTarget(Place),
-    WatchRule(Place),
+    GitProvider(NamespacedName),
+    GitBranch(NamespacedName),
+    KubeProvider(NamespacedName),
+    GitTarget(NamespacedName),
+    WatchRule(NamespacedName),
 }
 
 /// The inboxes of all kinds, to be written. Cheap to clone.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use board::metrics::{RegisterError, Registrar};
-use branch::{Occurrence, Turns};
+use branch::{HostLimiter, Occurrence};
 use crds::{GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
 use fleet::FleetHandle;
 use futures::future::join_all;
@@ -18,9 +18,9 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::claims::{self, Questions};
+use crate::claims::{self, ClaimRequests};
 use crate::context::{Context, Stores};
-use crate::events::{EventWriter, Herald};
+use crate::events::{EventRecorder, EventWriter};
 use crate::fingerprint_key::FingerprintKeys;
 use crate::follow::{self, Change};
 use crate::kind;
@@ -32,14 +32,14 @@ use crate::{
 };
 
 /// How many reconcilers ask one Git host at the same time.
-const ASKING_ONE_HOST: usize = 8;
+const MAX_CHECKS_PER_HOST: usize = 8;
 
 /// The reconcilers of every kind, ready to be run once.
 pub struct Reconcilers {
     context: Arc<Context>,
     writers: Writers,
     inboxes: Inboxes,
-    questions: Questions,
+    questions: ClaimRequests,
     events: EventWriter,
 }
 
@@ -87,10 +87,10 @@ impl Reconcilers {
     ) -> Result<Self, RegisterError> {
         let (stores, writers) = stores();
         let (wakes, inboxes) = Wakes::channels();
-        let (desk, questions) = claims::desk();
+        let (registry, questions) = claims::registry();
         metrics::register(registrar, stores.clone())?;
         let dropped = DroppedEvents::register(registrar)?;
-        let (herald, news) = Herald::new(dropped.clone());
+        let (event_recorder, news) = EventRecorder::new(dropped.clone());
         let events = EventWriter {
             client: client.clone(),
             instance: settings.instance.clone(),
@@ -104,13 +104,13 @@ impl Reconcilers {
             client,
             stores,
             fleet,
-            desk,
-            herald,
+            registry,
+            event_recorder,
             wakes,
             settings,
             fingerprint_key: FingerprintKeys::default(),
             clock,
-            asking: Turns::new(ASKING_ONE_HOST, branch::turns::LONGEST),
+            asking: HostLimiter::new(MAX_CHECKS_PER_HOST, branch::host_limiter::LONGEST),
         };
         Ok(Self {
             context: Arc::new(context),

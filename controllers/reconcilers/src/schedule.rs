@@ -4,24 +4,24 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::Millis;
 
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// What is due and what is being worked on. One object is never worked on twice at once.
 #[derive(Debug, Default)]
 pub(crate) struct Schedule {
-    due: BTreeMap<Place, Millis>,
-    running: BTreeSet<Place>,
+    due: BTreeMap<NamespacedName, Millis>,
+    running: BTreeSet<NamespacedName>,
 }
 
 impl Schedule {
     /// Asks for a look at `at`. The earliest request counts; a later one is served by it.
-    pub(crate) fn wake(&mut self, place: Place, at: Millis) {
+    pub(crate) fn wake(&mut self, place: NamespacedName, at: Millis) {
         let due = self.due.entry(place).or_insert(at);
         *due = (*due).min(at);
     }
 
     /// Takes an object that is due and marks it as being worked on.
-    pub(crate) fn take(&mut self, now: Millis) -> Option<Place> {
+    pub(crate) fn take(&mut self, now: Millis) -> Option<NamespacedName> {
         let (place, _) = self
             .waiting()
             .filter(|(_, at)| **at <= now)
@@ -33,7 +33,7 @@ impl Schedule {
     }
 
     /// Records that an object is no longer worked on, and when it asked to be looked at again.
-    pub(crate) fn done(&mut self, place: Place, again_at: Option<Millis>) {
+    pub(crate) fn done(&mut self, place: NamespacedName, again_at: Option<Millis>) {
         self.running.remove(&place);
         if let Some(at) = again_at {
             self.wake(place, at);
@@ -45,7 +45,7 @@ impl Schedule {
         self.waiting().map(|(_, at)| *at).min()
     }
 
-    fn waiting(&self) -> impl Iterator<Item = (&Place, &Millis)> {
+    fn waiting(&self) -> impl Iterator<Item = (&NamespacedName, &Millis)> {
         self.due
             .iter()
             .filter(|(place, _)| !self.running.contains(*place))
@@ -56,8 +56,8 @@ impl Schedule {
 mod tests {
     use super::*;
 
-    fn place(name: &str) -> Place {
-        Place::named("team-a", name).unwrap()
+    fn place(name: &str) -> NamespacedName {
+        NamespacedName::named("team-a", name).unwrap()
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{CommitId, FolderPath, RepoPath};
 
-use crate::host_keys::HostKeyFault;
+use crate::host_keys::HostKeyError;
 use crate::sign::SigningFailed;
 
 /// When a failed call is worth another try.
@@ -129,7 +129,7 @@ pub enum RemoteError {
     },
     /// The server shows a host key that we do not believe.
     #[error(transparent)]
-    HostKey(#[from] HostKeyFault),
+    HostKey(#[from] HostKeyError),
     /// The local store failed while we talked.
     #[error("the local object store failed")]
     Store(#[from] StoreError),

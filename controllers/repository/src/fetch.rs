@@ -17,8 +17,8 @@ use gix_transport::client::Capabilities;
 use gix_transport::client::blocking_io::Transport as GixTransport;
 use model::CommitId;
 
-use crate::conversation::{Conversation, Protocol, Service, Transport};
 use crate::error::RemoteError;
+use crate::session::{Protocol, Service, Session, Transport};
 use crate::store::{Store, object_id};
 
 /// The most bytes of history that are fetched to find a commit in it. More than catching up may take, because there is no
@@ -103,14 +103,14 @@ fn receive(
         Extent::Since(_) => (limits.call_timeout, limits.max_history_bytes),
         Extent::Depth(_) => (limits.first_fetch_timeout, SEARCHED_BYTES),
     };
-    let conversation = transport.begin(Service::UploadPack, Protocol::Two, timeout)?;
-    let failure = conversation.failure().clone();
+    let session = transport.begin(Service::UploadPack, Protocol::Two, timeout)?;
+    let failure = session.failure().clone();
     let mut wanted = Wanted {
         tip: object_id(tip)?,
         extent,
         is_unknown: false,
     };
-    let Err(error) = converse(conversation.into_gix()?, store, &mut wanted, &mut room) else {
+    let Err(error) = converse(session.into_gix()?, store, &mut wanted, &mut room) else {
         return Ok(Fetched::All);
     };
     if wanted.is_unknown || room == 0 {

@@ -11,8 +11,8 @@
 //!
 //! Reading order: [`endpoint`], [`credential`] and [`host_keys`] (how a host is reached), [`advertisement`]
 //! (what it says), [`remote`] (what may be asked of it and how that ends), `wire` (the protocol without
-//! I/O), `conversation`, `http` and `ssh` (what carries it), `text` and `veil` (what may be shown of a server's
-//! words), `look`, `fetch` and `push` (the sessions), then [`store`], [`snapshot`], [`sign`] and [`attempt`].
+//! I/O), `session`, `http` and `ssh` (what carries it), `text` and `redactor` (what may be shown of a server's
+//! words), `ls_remote`, `fetch` and `push` (the sessions), then [`store`], [`snapshot`], [`sign`] and [`attempt`].
 
 pub mod advertisement;
 pub mod attempt;
@@ -25,15 +25,15 @@ pub mod sign;
 pub mod snapshot;
 pub mod store;
 
-mod conversation;
 mod fetch;
 mod http;
-mod look;
+mod ls_remote;
 mod private_key;
 mod push;
+mod redactor;
+mod session;
 mod ssh;
 mod text;
-mod veil;
 mod wire;
 
 pub use advertisement::{Advertisement, DefaultBranch, Head, ObjectFormat};
@@ -41,7 +41,7 @@ pub use attempt::{Attempt, CommitText, Pack, TreeEdit};
 pub use credential::{Credential, CredentialError, KeysFound, SecretData, SshKey, TlsTrust, check};
 pub use endpoint::{Endpoint, Limits, ProxyPolicy};
 pub use error::{EditRefusal, RemoteError, Retry, StoreError};
-pub use host_keys::{HostKeyFault, HostKeyTrust, KnownHosts, KnownHostsError};
+pub use host_keys::{HostKeyError, HostKeyTrust, KnownHosts, KnownHostsError};
 pub use http::HttpRemote;
 pub use remote::{PushOutcome, PushRequest, Remote};
 pub use sign::{NewSigningKey, SigningFailed, SigningKey, SigningKeyError};

@@ -7,11 +7,11 @@ use model::{BranchName, CommitId};
 
 use crate::advertisement::Advertisement;
 use crate::attempt::Pack;
-use crate::conversation::Transport;
 use crate::error::RemoteError;
 use crate::push::{self, PushSession};
+use crate::session::Transport;
 use crate::store::Store;
-use crate::{fetch, look};
+use crate::{fetch, ls_remote};
 
 /// A Git repository elsewhere. Every call is one conversation: it blocks, it is bounded in time, and it
 /// leaves nothing behind.
@@ -20,7 +20,7 @@ pub trait Remote: Send {
     ///
     /// # Errors
     /// Fails when the remote cannot be read.
-    fn look(&mut self) -> Result<Advertisement, RemoteError>;
+    fn ls_remote(&mut self) -> Result<Advertisement, RemoteError>;
 
     /// Opens a push session and closes it again, which proves that the credential may push.
     ///
@@ -64,13 +64,13 @@ pub trait Remote: Send {
 }
 
 impl<T: Transport + Send> Remote for T {
-    fn look(&mut self) -> Result<Advertisement, RemoteError> {
-        look::look(self).map_err(|error| self.veil().error(error))
+    fn ls_remote(&mut self) -> Result<Advertisement, RemoteError> {
+        ls_remote::ls_remote(self).map_err(|error| self.redactor().error(error))
     }
 
     fn prove_push(&mut self) -> Result<Advertisement, RemoteError> {
         let session = PushSession::open(self).map(PushSession::into_advertisement);
-        session.map_err(|error| self.veil().error(error))
+        session.map_err(|error| self.redactor().error(error))
     }
 
     fn fetch(
@@ -80,7 +80,7 @@ impl<T: Transport + Send> Remote for T {
         known: Option<&CommitId>,
     ) -> Result<(), RemoteError> {
         let fetched = fetch::fetch(self, store, tip, known);
-        fetched.map_err(|error| self.veil().error(error))
+        fetched.map_err(|error| self.redactor().error(error))
     }
 
     fn deepen(
@@ -89,12 +89,12 @@ impl<T: Transport + Send> Remote for T {
         tip: &CommitId,
         depth: NonZeroU32,
     ) -> Result<(), RemoteError> {
-        fetch::deepen(self, store, tip, depth).map_err(|error| self.veil().error(error))
+        fetch::deepen(self, store, tip, depth).map_err(|error| self.redactor().error(error))
     }
 
     fn push(&mut self, request: &PushRequest) -> PushOutcome {
         let outcome = push::push(self, request);
-        self.veil().push(outcome)
+        self.redactor().push(outcome)
     }
 
     fn end_by(&mut self, moment: Option<Instant>) {

@@ -7,13 +7,13 @@ use kube::api::{ListParams, VersionMatch};
 use model::sanitize::sanitize;
 use model::{Collection, DesiredObject, LiveObject, ResourceId, Scope, Selector, ServedType};
 
+use crate::api_error::{ApiError, ApiErrorKind};
 use crate::connection::Connection;
-use crate::fault::{Fault, FaultKind};
 use crate::settings::Settings;
 use crate::watch::connection::KubeCollection;
 
 /// How long a conversion may take. Every target of a branch waits meanwhile.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Connection {
     /// Reads the state of an object that a watch delivered once more, in another version. `None` where the server has no
@@ -36,9 +36,9 @@ impl Connection {
             return Ok(None);
         }
         let read = self.convert(object, version, settings);
-        match tokio::time::timeout(PATIENCE, read).await {
-            Ok(Err(fault)) if fault.kind == FaultKind::NotServed => Ok(None),
-            Ok(read) => read.map_err(|fault| fault.message),
+        match tokio::time::timeout(TIMEOUT, read).await {
+            Ok(Err(api_error)) if api_error.kind == ApiErrorKind::NotServed => Ok(None),
+            Ok(read) => read.map_err(|api_error| api_error.message),
             Err(_) => Err("the API server did not answer in time".to_owned()),
         }
     }
@@ -48,7 +48,7 @@ impl Connection {
         object: &DesiredObject,
         version: &str,
         settings: &Settings,
-    ) -> Result<Option<DesiredObject>, Fault> {
+    ) -> Result<Option<DesiredObject>, ApiError> {
         // A list of the one name, because only a list can be asked for an earlier state.
         let read = async |version: &str, at: Option<&str>| {
             let served = Arc::new(ServedType {
@@ -62,10 +62,12 @@ impl Connection {
             }
             let api = KubeCollection::new(self.0.clone(), &around(object.id()), &served, settings);
             let value = api.list_with(&asked).await?.objects.pop();
-            Ok::<_, Fault>(value.and_then(|value| sanitize(&LiveObject { served, value }).ok()))
+            Ok::<_, ApiError>(value.and_then(|value| sanitize(&LiveObject { served, value }).ok()))
         };
         let converted = match read(version, Some(object.resource_version())).await {
-            Err(fault) if fault.kind == FaultKind::Expired => read(version, None).await?,
+            Err(api_error) if api_error.kind == ApiErrorKind::Expired => {
+                read(version, None).await?
+            }
             converted => converted?,
         };
         let Some(converted) = converted else {

@@ -18,9 +18,9 @@ pub mod catalog;
 pub mod plan;
 
 mod actor;
+mod api_error;
 mod connection;
 mod conversion;
-mod fault;
 pub mod metrics;
 mod watch;
 

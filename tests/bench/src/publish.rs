@@ -258,7 +258,7 @@ struct Ours {
 impl Ours {
     fn new(mut remote: Box<dyn Remote>, folder: &std::path::Path) -> Result<Self> {
         let branch = BranchName::new("main")?;
-        let told = remote.look()?;
+        let told = remote.ls_remote()?;
         let base = told.branch(&branch).context("no branch main")?.clone();
         let mut store = Store::create(folder, ObjectFormat::Sha1)?;
         remote.fetch(&mut store, &base, None)?;

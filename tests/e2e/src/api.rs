@@ -9,7 +9,7 @@ use serde_json::Value;
 use testkit::{Kubectl, Process, Workbench, ports, wait};
 
 /// How many requests are under way at the same time where many are made at once.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_RECONCILES: usize = 8;
 
 /// A `kubectl proxy`, which turns plain requests into those of the user that runs it.
 pub struct Api {
@@ -52,9 +52,13 @@ impl Api {
     /// Does something for each number below `count`, several at the same time, and fails with the first failure.
     pub fn at_once(&self, count: usize, each: impl Fn(usize) -> Result<()> + Sync) -> Result<()> {
         let each = &each;
-        let share = |first: usize| (first..count).step_by(AT_ONCE).try_for_each(each);
+        let share = |first: usize| {
+            (first..count)
+                .step_by(MAX_CONCURRENT_RECONCILES)
+                .try_for_each(each)
+        };
         thread::scope(|scope| {
-            let shares: Vec<_> = (0..AT_ONCE)
+            let shares: Vec<_> = (0..MAX_CONCURRENT_RECONCILES)
                 .map(|first| scope.spawn(move || share(first)))
                 .collect();
             shares.into_iter().try_for_each(|share| {

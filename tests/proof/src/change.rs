@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// What a change does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -60,66 +60,66 @@ impl Change {
     ];
 
     /// Changes a value at a random place; `None` where it has no such place.
-    pub fn apply(self, value: &Value, dice: &mut Dice) -> Option<Value> {
+    pub fn apply(self, value: &Value, rng: &mut Rng) -> Option<Value> {
         let mut changed = value.clone();
         if self == Self::Several {
             let single = &Self::ALL[..Self::ALL.len() - 1];
-            for _ in 0..2 + dice.below(7) {
-                dice.pick(single)?.apply_once(&mut changed, dice);
+            for _ in 0..2 + rng.below(7) {
+                rng.pick(single)?.apply_once(&mut changed, rng);
             }
         } else {
-            self.apply_once(&mut changed, dice)?;
+            self.apply_once(&mut changed, rng)?;
         }
         Some(changed)
     }
 
-    fn apply_once(self, root: &mut Value, dice: &mut Dice) -> Option<()> {
-        let at = self.place(root, dice)?;
+    fn apply_once(self, root: &mut Value, rng: &mut Rng) -> Option<()> {
+        let at = self.place(root, rng)?;
         match self {
-            Self::SetWord => *at = word(dice).into(),
-            Self::SetAwkward => *at = dice.one(&AWKWARD).into(),
-            Self::SetNumber => *at = number(dice),
-            Self::SetBool => *at = dice.once_in(2).into(),
-            Self::SetLines => *at = dice.one(&LINES).into(),
+            Self::SetWord => *at = word(rng).into(),
+            Self::SetAwkward => *at = rng.one(&AWKWARD).into(),
+            Self::SetNumber => *at = number(rng),
+            Self::SetBool => *at = rng.once_in(2).into(),
+            Self::SetLines => *at = rng.one(&LINES).into(),
             Self::DeleteKey => {
                 let map = at.as_object_mut()?;
                 let keys: Vec<String> = map.keys().cloned().collect();
-                map.remove(dice.pick(&keys)?);
+                map.remove(rng.pick(&keys)?);
             }
             Self::AddScalar => {
-                at.as_object_mut()?.insert(key(dice), scalar(dice));
+                at.as_object_mut()?.insert(key(rng), scalar(rng));
             }
             Self::AddTree => {
-                at.as_object_mut()?.insert(key(dice), tree(dice));
+                at.as_object_mut()?.insert(key(rng), tree(rng));
             }
             Self::AppendItem => {
                 let items = at.as_array_mut()?;
-                items.push(like(items.last(), dice));
+                items.push(like(items.last(), rng));
             }
             Self::InsertItem => {
                 let items = at.as_array_mut()?;
-                let new = like(items.first(), dice);
-                items.insert(dice.below(items.len()), new);
+                let new = like(items.first(), rng);
+                items.insert(rng.below(items.len()), new);
             }
             Self::RemoveItem => {
                 let items = at.as_array_mut()?;
-                items.remove(dice.below(items.len()));
+                items.remove(rng.below(items.len()));
             }
             Self::ReplaceItem => {
                 let items = at.as_array_mut()?;
-                let index = dice.below(items.len());
-                items[index] = like(Some(&json!({})), dice);
+                let index = rng.below(items.len());
+                items[index] = like(Some(&json!({})), rng);
             }
             Self::ReplaceTree => {
-                *at = match dice.below(4) {
+                *at = match rng.below(4) {
                     0 => json!({}),
-                    1 => scalar(dice),
-                    _ => tree(dice),
+                    1 => scalar(rng),
+                    _ => tree(rng),
                 };
             }
             Self::Reorder => {
                 let items = at.as_array_mut()?;
-                let middle = 1 + dice.below(items.len() - 1);
+                let middle = 1 + rng.below(items.len() - 1);
                 items.rotate_left(middle);
             }
             Self::Several => return None,
@@ -128,14 +128,14 @@ impl Change {
     }
 
     /// Finds a random place where the change can be made.
-    fn place<'a>(self, root: &'a mut Value, dice: &mut Dice) -> Option<&'a mut Value> {
+    fn place<'a>(self, root: &'a mut Value, rng: &mut Rng) -> Option<&'a mut Value> {
         let mut found = Vec::new();
         collect(root, &mut String::new(), &mut |pointer, value| {
             if self.fits(pointer, value) {
                 found.push(pointer.to_owned());
             }
         });
-        root.pointer_mut(dice.pick(&found)?)
+        root.pointer_mut(rng.pick(&found)?)
     }
 
     fn fits(self, pointer: &str, value: &Value) -> bool {
@@ -182,23 +182,23 @@ fn collect(value: &Value, pointer: &mut String, see: &mut impl FnMut(&str, &Valu
 }
 
 /// Returns any value, small.
-pub fn any(dice: &mut Dice) -> Value {
-    if dice.once_in(2) {
-        scalar(dice)
+pub fn any(rng: &mut Rng) -> Value {
+    if rng.once_in(2) {
+        scalar(rng)
     } else {
-        tree(dice)
+        tree(rng)
     }
 }
 
 /// Returns a mapping with some of everything below it.
-pub fn object(dice: &mut Dice) -> Map<String, Value> {
-    (0..1 + dice.below(5))
-        .map(|_| (key(dice), any(dice)))
+pub fn object(rng: &mut Rng) -> Map<String, Value> {
+    (0..1 + rng.below(5))
+        .map(|_| (key(rng), any(rng)))
         .collect()
 }
 
-fn word(dice: &mut Dice) -> String {
-    let stem = dice.one(&[
+fn word(rng: &mut Rng) -> String {
+    let stem = rng.one(&[
         "app",
         "web",
         "nginx:1.25",
@@ -206,11 +206,11 @@ fn word(dice: &mut Dice) -> String {
         "team-a",
         "quay.io/x/y@sha256:0a",
     ]);
-    format!("{stem}-{}", dice.below(1000))
+    format!("{stem}-{}", rng.below(1000))
 }
 
-fn number(dice: &mut Dice) -> Value {
-    match dice.below(8) {
+fn number(rng: &mut Rng) -> Value {
+    match rng.below(8) {
         0 => json!(0),
         1 => json!(-17),
         2 => json!(i64::MAX),
@@ -218,57 +218,57 @@ fn number(dice: &mut Dice) -> Value {
         4 => json!(0.5),
         5 => json!(1e21),
         6 => json!(-1.25e-7),
-        _ => json!(dice.below(100_000)),
+        _ => json!(rng.below(100_000)),
     }
 }
 
-fn scalar(dice: &mut Dice) -> Value {
-    match dice.below(6) {
-        0 => number(dice),
-        1 => dice.once_in(2).into(),
-        2 => dice.one(&AWKWARD).into(),
-        3 => dice.one(&LINES).into(),
-        4 if dice.once_in(3) => Value::Null,
-        _ => word(dice).into(),
+fn scalar(rng: &mut Rng) -> Value {
+    match rng.below(6) {
+        0 => number(rng),
+        1 => rng.once_in(2).into(),
+        2 => rng.one(&AWKWARD).into(),
+        3 => rng.one(&LINES).into(),
+        4 if rng.once_in(3) => Value::Null,
+        _ => word(rng).into(),
     }
 }
 
-fn tree(dice: &mut Dice) -> Value {
-    match dice.below(7) {
-        0 => json!({ key(dice): scalar(dice) }),
-        1 => json!({ "x": { key(dice): [scalar(dice), scalar(dice)] }, "y": scalar(dice) }),
-        2 => json!([scalar(dice), scalar(dice), scalar(dice)]),
-        3 => json!([{ "name": word(dice), "value": scalar(dice) }, { "name": word(dice) }]),
-        4 => json!([[scalar(dice)], [], { key(dice): {} }]),
+fn tree(rng: &mut Rng) -> Value {
+    match rng.below(7) {
+        0 => json!({ key(rng): scalar(rng) }),
+        1 => json!({ "x": { key(rng): [scalar(rng), scalar(rng)] }, "y": scalar(rng) }),
+        2 => json!([scalar(rng), scalar(rng), scalar(rng)]),
+        3 => json!([{ "name": word(rng), "value": scalar(rng) }, { "name": word(rng) }]),
+        4 => json!([[scalar(rng)], [], { key(rng): {} }]),
         5 => json!([]),
-        _ => json!({ key(dice): { key(dice): { key(dice): scalar(dice) } } }),
+        _ => json!({ key(rng): { key(rng): { key(rng): scalar(rng) } } }),
     }
 }
 
-fn key(dice: &mut Dice) -> String {
-    if dice.once_in(4) {
-        return dice.one(&AWKWARD).to_owned();
+fn key(rng: &mut Rng) -> String {
+    if rng.once_in(4) {
+        return rng.one(&AWKWARD).to_owned();
     }
-    let stem = dice.one(&["added", "app.kubernetes.io/x", "zz", "aa", "Mm"]);
-    format!("{stem}{}", dice.below(50))
+    let stem = rng.one(&["added", "app.kubernetes.io/x", "zz", "aa", "Mm"]);
+    format!("{stem}{}", rng.below(50))
 }
 
 /// Returns a new item of the kind that a list holds.
-fn like(item: Option<&Value>, dice: &mut Dice) -> Value {
+fn like(item: Option<&Value>, rng: &mut Rng) -> Value {
     match item {
         Some(Value::Object(map)) => {
             let mut new: Map<String, Value> = map
                 .iter()
-                .filter(|_| dice.once_in(2))
+                .filter(|_| rng.once_in(2))
                 .map(|(k, v)| (k.clone(), v.clone()))
                 .collect();
-            new.insert("name".to_owned(), word(dice).into());
-            new.insert(key(dice), any(dice));
+            new.insert("name".to_owned(), word(rng).into());
+            new.insert(key(rng), any(rng));
             Value::Object(new)
         }
-        Some(Value::Array(_)) => json!([scalar(dice)]),
-        Some(_) => scalar(dice),
-        None => any(dice),
+        Some(Value::Array(_)) => json!([scalar(rng)]),
+        Some(_) => scalar(rng),
+        None => any(rng),
     }
 }
 

@@ -55,7 +55,7 @@ impl Forwarder {
     }
 
     /// Forwards again.
-    pub fn mend(&self) {
+    pub fn repair(&self) {
         lock(&self.wire).cut = false;
     }
 }

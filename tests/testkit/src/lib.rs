@@ -22,7 +22,6 @@ pub mod kubectl;
 pub mod pki;
 pub mod ports;
 pub mod relay;
-pub mod tools;
 pub mod usage;
 pub mod wait;
 pub mod wire;
@@ -38,6 +37,6 @@ pub use git::{
 };
 pub use kubeconfig::Kubeconfig;
 pub use kubectl::Kubectl;
-pub use tools::{Tool, Tools};
+pub use toolchain::{self as tools, Tool, Tools};
 pub use usage::{Together, Usage};
 pub use workbench::{Process, Workbench};

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Args;
-use testkit::{Tool, Tools};
+use toolchain::{Tool, Tools};
 
 /// Build the programs that tests and the demo run, once, into a cache outside the clone.
 #[derive(Debug, Args)]

@@ -8,20 +8,20 @@ use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome}
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
 use repository::{StoreError, TreeEdit};
 
-use super::fault::{folder_refusal, from_store, store_is_closed};
+use super::cycle_error::{folder_refusal, from_store, store_is_closed};
+use super::git_context::GitContext;
 use super::keep::Planned;
 use super::order::Cycle;
 use super::projection::CommitError;
 use super::tally::tally;
-use super::workshop::Workshop;
-use super::{DraftOutcome, DraftResult, Fault, FolderScan, Verdict};
+use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
+use crate::commit_message::{LiveCommit, Message, ReconcileCommit};
 use crate::message::TargetConfig;
-use crate::message_text::{LiveCommit, Message, ReconcileCommit};
 use crate::state::{Draft, DraftKind, PendingWrite};
 
 impl Cycle<'_> {
     /// Decides every draft that is not decided yet, in order, each on top of the one before.
-    pub(super) fn decide(&mut self) -> Result<(), Fault> {
+    pub(super) fn decide(&mut self) -> Result<(), CycleError> {
         for draft in self.request.drafts.clone() {
             if self
                 .outcome
@@ -40,12 +40,12 @@ impl Cycle<'_> {
         Ok(())
     }
 
-    fn decide_one(&mut self, draft: &Draft) -> Result<DraftResult, Fault> {
+    fn decide_one(&mut self, draft: &Draft) -> Result<DraftResult, CycleError> {
         let target = self.planned_for(draft);
         if target.suspended {
             return Ok(DraftResult::Suspended);
         }
-        let policy = self.shop.policy(&target, target.prune, &draft.types());
+        let policy = self.git.policy(&target, target.prune, &draft.types());
         let snapshot = match self.attempt()?.snapshot(&target.folder) {
             Ok(snapshot) => snapshot,
             Err(error) => return refuse_folder(&error, &target.folder),
@@ -70,14 +70,14 @@ impl Cycle<'_> {
             self.note_kept(key.0, &key.1, &snapshot.files, planned);
         }
         match made {
-            Ok(write) => Ok(DraftResult::Judged(Box::new(Verdict {
+            Ok(write) => Ok(DraftResult::Classified(Box::new(Verdict {
                 write,
                 refused,
                 retained,
                 tally,
             }))),
             Err((CommitError::Store(error), folder)) => refuse_folder(&error, &folder),
-            Err((CommitError::Fault(fault), _)) => Err(fault),
+            Err((CommitError::CycleError(cycle_error), _)) => Err(cycle_error),
         }
     }
 
@@ -133,7 +133,7 @@ impl Cycle<'_> {
             commit,
             bytes,
         };
-        if let Some(projection) = &mut self.shop.projection {
+        if let Some(projection) = &mut self.git.projection {
             projection.writes.push(write.id);
         }
         self.pending.push(Arc::new(write.clone()));
@@ -141,7 +141,7 @@ impl Cycle<'_> {
     }
 
     /// Looks at the folders of some targets as they are on the ground, without writing anything.
-    pub(super) fn scan_folders(&mut self, targets: &[Arc<TargetConfig>]) -> Result<(), Fault> {
+    pub(super) fn scan_folders(&mut self, targets: &[Arc<TargetConfig>]) -> Result<(), CycleError> {
         for target in targets {
             let scan = self.scan(target)?;
             self.outcome
@@ -152,11 +152,11 @@ impl Cycle<'_> {
         Ok(())
     }
 
-    fn scan(&mut self, target: &TargetConfig) -> Result<FolderScan, Fault> {
-        let ground = self.shop.ground.as_ref();
-        let commit = ground.and_then(|ground| ground.root.clone());
-        let policy = self.shop.policy(target, target.prune, &[]);
-        let store = self.shop.opened_store()?;
+    fn scan(&mut self, target: &TargetConfig) -> Result<FolderScan, CycleError> {
+        let base_commit = self.git.base_commit.as_ref();
+        let commit = base_commit.and_then(|base_commit| base_commit.root.clone());
+        let policy = self.git.policy(target, target.prune, &[]);
+        let store = self.git.opened_store()?;
         let snapshot = commit
             .as_ref()
             .map(|commit| store.snapshot(commit, &target.folder))
@@ -175,7 +175,7 @@ impl Cycle<'_> {
                 return Ok(scan(FolderState::Refused(vec![refusal]), None));
             }
         };
-        let Workshop { store, folders, .. } = &mut *self.shop;
+        let GitContext { store, folders, .. } = &mut *self.git;
         let contents = store.as_ref().ok_or_else(store_is_closed)?;
         let tree = FileTree {
             files: &files,
@@ -190,7 +190,7 @@ impl Cycle<'_> {
     }
 }
 
-fn refuse_folder(error: &StoreError, folder: &FolderPath) -> Result<DraftResult, Fault> {
+fn refuse_folder(error: &StoreError, folder: &FolderPath) -> Result<DraftResult, CycleError> {
     match folder_refusal(error, folder) {
         Some(refusal) => Ok(DraftResult::FolderRefused(vec![refusal])),
         None => Err(from_store(error)),
@@ -233,7 +233,7 @@ pub(super) fn changed(outcome: &Outcome) -> Vec<ResourceId> {
 pub(super) fn tree_edit(edit: &FileEdit) -> TreeEdit {
     let content = match &edit.content {
         FileContent::Plain(bytes) => Some(bytes.clone()),
-        FileContent::Sealed(bytes) => Some(bytes.as_bytes().to_vec()),
+        FileContent::Encrypted(bytes) => Some(bytes.as_bytes().to_vec()),
         FileContent::Removed => None,
     };
     TreeEdit {

@@ -13,10 +13,10 @@ use model::{
 };
 use repository::{Attempt, TreeEdit};
 
+use super::git_context::{GitContext, Projection};
 use super::order::Cycle;
 use super::projection::CommitError;
-use super::workshop::{Projection, Workshop};
-use super::{Fault, Replay};
+use super::{CycleError, Replay};
 use crate::message::TargetConfig;
 use crate::state::{PendingWrite, WriteId};
 
@@ -39,7 +39,7 @@ pub(super) struct Earlier {
     attempt: Attempt,
     kept: BTreeMap<WriteId, Kept>,
     /// What the commits made so far are on, as far as it is known.
-    ground: Option<Known>,
+    base_commit: Option<Known>,
 }
 
 /// What the commits that were kept since are on.
@@ -66,15 +66,15 @@ impl From<Projection> for Earlier {
         Self {
             attempt: projection.attempt,
             kept: projection.kept,
-            ground: None,
+            base_commit: None,
         }
     }
 }
 
 impl Earlier {
     /// Forgets what the commits are on, because one of them was planned anew.
-    pub(super) fn forget_ground(&mut self) {
-        self.ground = None;
+    pub(super) fn forget_base_commit(&mut self) {
+        self.base_commit = None;
     }
 }
 
@@ -94,7 +94,7 @@ impl Cycle<'_> {
         before: &Files,
         planned: Planned,
     ) {
-        let Some(projection) = &mut self.shop.projection else {
+        let Some(projection) = &mut self.git.projection else {
             return;
         };
         // What cannot be read here is planned anew, and then says why.
@@ -125,7 +125,7 @@ impl Cycle<'_> {
         &mut self,
         write: &PendingWrite,
         earlier: &mut Earlier,
-    ) -> Result<Option<PendingWrite>, Fault> {
+    ) -> Result<Option<PendingWrite>, CycleError> {
         let Some(kept) = earlier
             .kept
             .remove(&write.id)
@@ -134,12 +134,12 @@ impl Cycle<'_> {
             return Ok(None);
         };
         let policy = self
-            .shop
+            .git
             .policy(&write.target, write.target.prune, &write.types);
         if !kept.defaults.is(&policy.defaults) {
             return Ok(None);
         }
-        let known = match earlier.ground.take() {
+        let known = match earlier.base_commit.take() {
             Some(known) => known,
             None => match self.attempt()?.snapshot(&write.target.folder) {
                 Ok(snapshot) => Known {
@@ -150,8 +150,8 @@ impl Cycle<'_> {
                 Err(_) => return Ok(None),
             },
         };
-        let known = earlier.ground.insert(known);
-        if !self.stands_alone(known, &policy)?
+        let known = earlier.base_commit.insert(known);
+        if !self.is_plain_folder(known, &policy)?
             || !self.documents_stand(&kept, &policy.folder)
             || !kept.files.iter().all(|file| known.holds(file))
         {
@@ -164,12 +164,12 @@ impl Cycle<'_> {
         {
             Ok(Some(commit)) => commit,
             Ok(None) | Err(CommitError::Store(_)) => return Ok(None),
-            Err(CommitError::Fault(fault)) => return Err(fault),
+            Err(CommitError::CycleError(cycle_error)) => return Err(cycle_error),
         };
         for file in &kept.files {
             known.edited.insert(file.path.clone(), file.after);
         }
-        if let Some(projection) = &mut self.shop.projection {
+        if let Some(projection) = &mut self.git.projection {
             projection.kept.insert(write.id, kept);
         }
         let made = PendingWrite {
@@ -185,15 +185,15 @@ impl Cycle<'_> {
     }
 
     /// Says whether the folder is accepted and has nothing to do with a build.
-    fn stands_alone(&mut self, known: &mut Known, policy: &Policy) -> Result<bool, Fault> {
+    fn is_plain_folder(&mut self, known: &mut Known, policy: &Policy) -> Result<bool, CycleError> {
         if let Some(alone) = known.alone.get(&policy.folder) {
             return Ok(*alone);
         }
-        let Workshop {
+        let GitContext {
             projection,
             folders,
             ..
-        } = &mut *self.shop;
+        } = &mut *self.git;
         let Some(projection) = projection else {
             return Ok(false);
         };
@@ -201,14 +201,14 @@ impl Cycle<'_> {
             files: &known.files,
             contents: &projection.attempt,
         };
-        let alone = folders.inspect(tree, policy)?.stands_alone;
+        let alone = folders.inspect(tree, policy)?.is_plain_folder;
         known.alone.insert(policy.folder.clone(), alone);
         Ok(alone)
     }
 
     /// Says whether the documents of the objects are where they were.
     fn documents_stand(&mut self, kept: &Kept, folder: &FolderPath) -> bool {
-        let Ok(folder) = self.shop.folders.known(folder).accept() else {
+        let Ok(folder) = self.git.folders.known(folder).accept() else {
             return false;
         };
         let stands = |(id, path): &(ResourceId, RepoPath)| {
@@ -231,7 +231,7 @@ impl Planned {
     /// Returns what was planned, if it consists of edits of documents that nothing else has a say in.
     pub(super) fn alone(outcome: &Outcome, policy: &Policy) -> Option<Self> {
         let decided = &outcome.decided;
-        if !outcome.stands_alone || !decided.removals.is_empty() {
+        if !outcome.is_plain_folder || !decided.removals.is_empty() {
             return None;
         }
         let wanted: BTreeSet<&ResourceId> = decided.upserts.iter().map(|one| one.id()).collect();

@@ -5,13 +5,13 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use board::{ProvedBy, PublicationFault};
+use board::{ProvedBy, PublicationErrorKind};
 use model::{CommitId, TargetKey, TypeId};
 use repository::{Advertisement, HistoryEnd, SigningKey};
 
-use super::fault::{from_remote, from_store, store_is_closed};
-use super::workshop::{Ground, Workshop};
-use super::{CycleOutcome, CycleRequest, Fault, FetchReason, Unanswered};
+use super::cycle_error::{from_remote, from_store, store_is_closed};
+use super::git_context::{BaseCommit, GitContext};
+use super::{CycleError, CycleOutcome, CycleRequest, FetchReason, Unanswered};
 use crate::state::PendingWrite;
 
 /// How often one cycle plans again because the branch moved before its push arrived.
@@ -23,13 +23,13 @@ const DEEPER: NonZeroU32 = NonZeroU32::new(10).expect("because ten is not zero")
 
 /// One run of the job.
 pub(super) struct Cycle<'a> {
-    pub shop: &'a mut Workshop,
+    pub git: &'a mut GitContext,
     pub request: CycleRequest,
     pub outcome: CycleOutcome,
     /// What is decided and not on the remote, oldest first; grows as drafts are decided.
     pub pending: Vec<Arc<PendingWrite>>,
     /// Whether the remote was asked in this cycle.
-    pub looked: bool,
+    pub refs_read: bool,
     /// The types that the cluster of a target failed to convert in this cycle; they are not waited for again.
     pub silent: BTreeSet<(TargetKey, TypeId)>,
     /// To which depth the history of the tip was asked for.
@@ -46,47 +46,47 @@ pub(super) enum Pushed {
     Moved(Option<Box<Advertisement>>),
 }
 
-impl Workshop {
+impl GitContext {
     /// Runs one cycle. Blocks: the network and the disk are in it.
     pub fn run(&mut self, request: CycleRequest) -> CycleOutcome {
         let pending = request.pending.clone();
         let mut cycle = Cycle {
-            shop: self,
+            git: self,
             request,
             outcome: CycleOutcome::default(),
             pending,
-            looked: false,
+            refs_read: false,
             silent: BTreeSet::new(),
             depth: NonZeroU32::MIN,
             signing: None,
         };
         let result = cycle.work();
-        cycle.shop.remote.end_by(None);
+        cycle.git.remote.end_by(None);
         cycle.forget_folders();
-        if result.is_ok() && cycle.pending.is_empty() && cycle.shop.renew_worn_store() {
+        if result.is_ok() && cycle.pending.is_empty() && cycle.git.renew_worn_store() {
             cycle.outcome.fetches.push(FetchReason::Renewal);
         }
         let mut outcome = cycle.outcome;
-        if let Err(fault) = result {
-            if fault.kind == PublicationFault::Store {
+        if let Err(cycle_error) = result {
+            if cycle_error.kind == PublicationErrorKind::Store {
                 self.drop_store();
             }
-            outcome.fault = Some(fault);
+            outcome.cycle_error = Some(cycle_error);
         }
         outcome
     }
 }
 
 impl Cycle<'_> {
-    fn work(&mut self) -> Result<(), Fault> {
+    fn work(&mut self) -> Result<(), CycleError> {
         let deadline = Instant::now() + Duration::from_millis(self.request.budget);
-        let must_look = !self.request.trusted
-            || self.request.look
+        let needs_ls_remote = !self.request.trusted
+            || self.request.ls_remote
             || !self.request.unanswered.is_empty()
             || !self.request.doubtful.is_empty()
-            || self.shop.ground.is_none();
-        if must_look {
-            self.look()?;
+            || self.git.base_commit.is_none();
+        if needs_ls_remote {
+            self.ls_remote()?;
             if self.settle_doubtful()? {
                 return Ok(());
             }
@@ -103,7 +103,7 @@ impl Cycle<'_> {
             if self.pending.is_empty() {
                 // Nothing to push, so no push will tell whether the base still holds: ask, and judge again
                 // on what the remote has now.
-                if self.looked || self.request.drafts.is_empty() || !self.look()? {
+                if self.refs_read || self.request.drafts.is_empty() || !self.ls_remote()? {
                     return Ok(());
                 }
                 self.outcome.drafts.clear();
@@ -114,13 +114,13 @@ impl Cycle<'_> {
             }
             match self.push()? {
                 Pushed::Landed => return Ok(()),
-                Pushed::Moved(told) => {
+                Pushed::Moved(reported) => {
                     self.outcome.lost_races += 1;
                     // The first attempt has the time that its calls take; those after it end with the cycle.
-                    self.shop.remote.end_by(Some(deadline));
-                    match told {
+                    self.git.remote.end_by(Some(deadline));
+                    match reported {
                         Some(advertisement) => drop(self.stand_on(&advertisement)?),
-                        None => self.look_for_the_absent()?,
+                        None => self.ls_remote_for_absent()?,
                     }
                     // What moved the branch may be a push of ours that a slow server took at last.
                     if self.settle_doubtful()? {
@@ -140,7 +140,7 @@ impl Cycle<'_> {
     fn forget_folders(&mut self) {
         let targets = &self.request.targets;
         let pending = &self.pending;
-        self.shop.folders.keep(|path| {
+        self.git.folders.keep(|path| {
             targets.iter().any(|target| target.folder == *path)
                 || pending.iter().any(|write| write.target.folder == *path)
         });
@@ -148,9 +148,9 @@ impl Cycle<'_> {
 
     /// Finds out which of the pushes that were never answered have landed. A later one stands on the earlier ones, so
     /// the last that landed says how far.
-    fn settle_unanswered(&mut self) -> Result<(), Fault> {
-        let ground = self.shop.ground.as_ref();
-        let Some(tip) = ground.and_then(|ground| ground.tip.clone()) else {
+    fn settle_unanswered(&mut self) -> Result<(), CycleError> {
+        let base_commit = self.git.base_commit.as_ref();
+        let Some(tip) = base_commit.and_then(|base_commit| base_commit.tip.clone()) else {
             return Ok(());
         };
         let mut through = None;
@@ -174,9 +174,9 @@ impl Cycle<'_> {
 
     /// Finds out which pushes of an earlier writer have landed. Says whether any has: then the machine has to let go of
     /// what was in it before anything is planned.
-    fn settle_doubtful(&mut self) -> Result<bool, Fault> {
-        let ground = self.shop.ground.as_ref();
-        let Some(tip) = ground.and_then(|ground| ground.tip.clone()) else {
+    fn settle_doubtful(&mut self) -> Result<bool, CycleError> {
+        let base_commit = self.git.base_commit.as_ref();
+        let Some(tip) = base_commit.and_then(|base_commit| base_commit.tip.clone()) else {
             return Ok(false);
         };
         for sent in self.request.doubtful.clone() {
@@ -188,8 +188,8 @@ impl Cycle<'_> {
     }
 
     /// Says whether a commit that was sent is below the tip. History that the store lacks for the answer is fetched.
-    fn history_holds(&mut self, tip: &CommitId, sent: &Unanswered) -> Result<bool, Fault> {
-        let Workshop { remote, store, .. } = &mut *self.shop;
+    fn history_holds(&mut self, tip: &CommitId, sent: &Unanswered) -> Result<bool, CycleError> {
+        let GitContext { remote, store, .. } = &mut *self.git;
         let store = store.as_mut().ok_or_else(store_is_closed)?;
         loop {
             let history = store.history_between(tip, sent.on.as_ref(), SEARCHED as usize);
@@ -213,20 +213,20 @@ impl Cycle<'_> {
     }
 
     /// Asks the remote where the branch is and fetches what is missing. Returns whether the ground moved.
-    pub(super) fn look(&mut self) -> Result<bool, Fault> {
-        let advertisement = self.shop.remote.look();
+    pub(super) fn ls_remote(&mut self) -> Result<bool, CycleError> {
+        let advertisement = self.git.remote.ls_remote();
         self.stand_on(&advertisement.map_err(|error| from_remote(&error))?)
     }
 
     /// Looks where the branch is that a push session did not show. When readers see everything where it was, those who
     /// push are shown something else, and asking again would change nothing.
-    fn look_for_the_absent(&mut self) -> Result<(), Fault> {
-        if self.look()? {
+    fn ls_remote_for_absent(&mut self) -> Result<(), CycleError> {
+        if self.ls_remote()? {
             return Ok(());
         }
-        let branch = &self.shop.identity.branch;
-        let ground = self.shop.ground.as_ref();
-        let words = match ground.and_then(|ground| ground.tip.as_ref()) {
+        let branch = &self.git.identity.branch;
+        let base_commit = self.git.base_commit.as_ref();
+        let words = match base_commit.and_then(|base_commit| base_commit.tip.as_ref()) {
             Some(_) => {
                 format!("it shows branch {branch} to readers and hides it from those who push")
             }
@@ -238,37 +238,37 @@ impl Cycle<'_> {
     }
 
     /// Takes what the remote told for the ground and fetches what is missing. Returns whether the ground moved.
-    fn stand_on(&mut self, advertisement: &Advertisement) -> Result<bool, Fault> {
-        let ground = super::publish::ground(&self.shop.identity, advertisement);
+    fn stand_on(&mut self, advertisement: &Advertisement) -> Result<bool, CycleError> {
+        let base_commit = super::publish::base_commit(&self.git.identity, advertisement);
         let known = self
-            .shop
-            .ground
+            .git
+            .base_commit
             .as_ref()
             .and_then(|before| before.root.clone());
-        self.shop.open_store(advertisement.object_format)?;
-        if let Some(root) = &ground.root {
+        self.git.open_store(advertisement.object_format)?;
+        if let Some(root) = &base_commit.root {
             self.fetch(root, known.as_ref())?;
         }
-        let moved = self.shop.ground.as_ref() != Some(&ground);
-        self.looked = true;
+        let moved = self.git.base_commit.as_ref() != Some(&base_commit);
+        self.refs_read = true;
         self.depth = NonZeroU32::MIN;
         self.outcome.base = Some(super::ProvedBase {
-            commit: ground.tip.clone(),
+            commit: base_commit.tip.clone(),
             by: ProvedBy::Fetch,
-            parent: ground.parent.clone(),
+            parent: base_commit.parent.clone(),
         });
-        self.note_foreign(&ground);
-        self.shop.ground = Some(ground.clone());
-        super::publish::check_parent(&self.shop.identity, &ground)?;
-        if moved || self.request.look {
+        self.note_foreign(&base_commit);
+        self.git.base_commit = Some(base_commit.clone());
+        super::publish::check_parent(&self.git.identity, &base_commit)?;
+        if moved || self.request.ls_remote {
             let targets = self.request.targets.clone();
             self.scan_folders(&targets)?;
         }
         Ok(moved)
     }
 
-    fn fetch(&mut self, tip: &CommitId, known: Option<&CommitId>) -> Result<(), Fault> {
-        let Workshop { remote, store, .. } = &mut *self.shop;
+    fn fetch(&mut self, tip: &CommitId, known: Option<&CommitId>) -> Result<(), CycleError> {
+        let GitContext { remote, store, .. } = &mut *self.git;
         let store = store.as_mut().ok_or_else(store_is_closed)?;
         if store.has(tip).map_err(|error| from_store(&error))? {
             return Ok(());
@@ -284,8 +284,8 @@ impl Cycle<'_> {
     }
 
     /// A tip that is neither the one we knew nor one that we made is somebody else's.
-    fn note_foreign(&mut self, ground: &Ground) {
-        let Some(tip) = &ground.tip else { return };
+    fn note_foreign(&mut self, base_commit: &BaseCommit) {
+        let Some(tip) = &base_commit.tip else { return };
         let known = self.request.known_tip.as_ref() == Some(tip);
         let ours = self.pending.iter().any(|write| write.commit == *tip)
             || self
@@ -300,9 +300,9 @@ impl Cycle<'_> {
     }
 }
 
-fn contended(message: String) -> Fault {
-    Fault {
-        kind: PublicationFault::Contended,
+fn contended(message: String) -> CycleError {
+    CycleError {
+        kind: PublicationErrorKind::Contended,
         message,
         not_before: None,
         unanswered: None,

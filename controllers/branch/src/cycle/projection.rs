@@ -8,11 +8,11 @@ use manifests::{FileEdit, Intent, Outcome, Policy, PruneMode};
 use model::{Author, CommitId, FileTree, Files, Now, Refusal, RefusalScope, TargetKey};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
 
-use super::fault::{folder_refusal, from_store, store_fault, unsigned};
+use super::cycle_error::{folder_refusal, from_store, store_error, unsigned};
+use super::git_context::{GitContext, Keys, MadeBy, Projection};
 use super::keep::{Earlier, Planned};
 use super::order::Cycle;
-use super::workshop::{Keys, MadeBy, Projection, Workshop};
-use super::{DraftResult, Fault, Replay};
+use super::{CycleError, DraftResult, Replay};
 use crate::state::{PendingWrite, WriteId};
 
 /// Why a commit could not be made.
@@ -20,39 +20,39 @@ pub(super) enum CommitError {
     /// It is about the tree that it would be made on.
     Store(StoreError),
     /// It stops the whole cycle.
-    Fault(Fault),
+    CycleError(CycleError),
 }
 
 impl From<StoreError> for CommitError {
     fn from(error: StoreError) -> Self {
         match error {
-            StoreError::Signing(failed) => Self::Fault(unsigned(failed.to_string())),
+            StoreError::Signing(failed) => Self::CycleError(unsigned(failed.to_string())),
             error => Self::Store(error),
         }
     }
 }
 
-impl From<Fault> for CommitError {
-    fn from(fault: Fault) -> Self {
-        Self::Fault(fault)
+impl From<CycleError> for CommitError {
+    fn from(cycle_error: CycleError) -> Self {
+        Self::CycleError(cycle_error)
     }
 }
 
 impl Cycle<'_> {
     /// Makes every pending write into a commit on the ground, unless that is what is there already.
-    pub(super) fn project(&mut self) -> Result<(), Fault> {
+    pub(super) fn project(&mut self) -> Result<(), CycleError> {
         let root = self
-            .shop
-            .ground
+            .git
+            .base_commit
             .as_ref()
-            .and_then(|ground| ground.root.clone());
+            .and_then(|base_commit| base_commit.root.clone());
         let wanted: Vec<WriteId> = self.pending.iter().map(|write| write.id).collect();
         // While the key cannot be had, what was made with it stays as it is.
         let maker = match wanted.is_empty() {
             true => None,
             false => self.maker().ok(),
         };
-        let current = self.shop.projection.as_ref();
+        let current = self.git.projection.as_ref();
         let is_current = |projection: &Projection| {
             let is_ours = projection.made_by.is_none() || maker.is_none();
             projection.root == root
@@ -62,9 +62,9 @@ impl Cycle<'_> {
         if current.is_some_and(is_current) {
             return Ok(());
         }
-        let attempt = Attempt::new(self.shop.opened_store()?, root.as_ref())
+        let attempt = Attempt::new(self.git.opened_store()?, root.as_ref())
             .map_err(|error| from_store(&error))?;
-        let before = self.shop.projection.replace(Projection {
+        let before = self.git.projection.replace(Projection {
             root,
             writes: Vec::new(),
             attempt,
@@ -76,7 +76,7 @@ impl Cycle<'_> {
             let made = self.make_again(&write, earlier.as_mut())?;
             self.pending.extend(made.map(Arc::new));
         }
-        if let Some(projection) = &mut self.shop.projection {
+        if let Some(projection) = &mut self.git.projection {
             projection.writes = self.pending.iter().map(|write| write.id).collect();
         }
         Ok(())
@@ -87,21 +87,21 @@ impl Cycle<'_> {
         &mut self,
         write: &PendingWrite,
         earlier: Option<&mut Earlier>,
-    ) -> Result<Option<PendingWrite>, Fault> {
+    ) -> Result<Option<PendingWrite>, CycleError> {
         let Some(earlier) = earlier else {
             return self.replay(write);
         };
         if let Some(made) = self.keep(write, earlier)? {
             return Ok(Some(made));
         }
-        earlier.forget_ground();
+        earlier.forget_base_commit();
         self.replay(write)
     }
 
     /// Does the decided actions of one write again, through the whole gate, and plans nothing else.
-    fn replay(&mut self, write: &PendingWrite) -> Result<Option<PendingWrite>, Fault> {
+    fn replay(&mut self, write: &PendingWrite) -> Result<Option<PendingWrite>, CycleError> {
         let policy = self
-            .shop
+            .git
             .policy(&write.target, self.prune_for(write), &write.types);
         let snapshot = match self.attempt()?.snapshot(&write.target.folder) {
             Ok(snapshot) => snapshot,
@@ -128,7 +128,7 @@ impl Cycle<'_> {
         ) {
             Ok(commit) => commit,
             Err(CommitError::Store(error)) => return self.replay_nowhere(write, &error),
-            Err(CommitError::Fault(fault)) => return Err(fault),
+            Err(CommitError::CycleError(cycle_error)) => return Err(cycle_error),
         };
         if let Some(planned) = Planned::alone(&outcome, &policy) {
             self.note_kept(write.id, &write.target, &snapshot.files, planned);
@@ -152,7 +152,7 @@ impl Cycle<'_> {
         &mut self,
         write: &PendingWrite,
         error: &StoreError,
-    ) -> Result<Option<PendingWrite>, Fault> {
+    ) -> Result<Option<PendingWrite>, CycleError> {
         let refusal =
             folder_refusal(error, &write.target.folder).ok_or_else(|| from_store(error))?;
         self.note_replay(Replay {
@@ -177,7 +177,7 @@ impl Cycle<'_> {
             .find(|draft| draft.id == replay.id);
         match decided_now.map(|draft| &mut draft.result) {
             Some(result) if folder_refused => *result = DraftResult::FolderRefused(replay.refusals),
-            Some(DraftResult::Judged(verdict)) => {
+            Some(DraftResult::Classified(verdict)) => {
                 verdict.write = replay.write;
                 let of_objects = replay.refusals.into_iter();
                 verdict
@@ -235,16 +235,16 @@ impl Cycle<'_> {
         policy: &Policy,
         target: &TargetKey,
         at: Now,
-    ) -> Result<Outcome, Fault> {
+    ) -> Result<Outcome, CycleError> {
         let outcome = self.plan_as_read(files, intents, policy, target, at)?;
-        let folder = self.shop.folders.known(&policy.folder);
+        let folder = self.git.folders.known(&policy.folder);
         let mut converted = Vec::new();
         for (object, version) in in_other_versions(folder, intents, &outcome) {
             let asked = (target.clone(), object.id().type_id.clone());
             if self.silent.contains(&asked) {
                 continue;
             }
-            match self.shop.catalogs.read_as(target, &object, &version) {
+            match self.git.catalogs.read_as(target, &object, &version) {
                 Ok(read) => converted.extend(read.map(|read| Intent::Upsert(Arc::new(read)))),
                 Err(why) => {
                     tracing::warn!(%target, object = %object.id(), version, "cannot read the version of a document: {why}");
@@ -266,13 +266,13 @@ impl Cycle<'_> {
         policy: &Policy,
         target: &TargetKey,
         at: Now,
-    ) -> Result<Outcome, Fault> {
-        let Workshop {
+    ) -> Result<Outcome, CycleError> {
+        let GitContext {
             projection,
             folders,
             keyring,
             ..
-        } = &mut *self.shop;
+        } = &mut *self.git;
         let projection = projection.as_ref().ok_or_else(no_projection)?;
         let tree = FileTree {
             files,
@@ -280,13 +280,13 @@ impl Cycle<'_> {
         };
         let keys = keyring.encryption(target).map(|encryption| Keys {
             encryption,
-            sealed_at: at,
+            encrypted_at: at,
         });
         folders.plan(tree, intents, policy, keys)
     }
 
-    pub(super) fn attempt(&mut self) -> Result<&mut Attempt, Fault> {
-        let projection = self.shop.projection.as_mut();
+    pub(super) fn attempt(&mut self) -> Result<&mut Attempt, CycleError> {
+        let projection = self.git.projection.as_mut();
         projection
             .map(|projection| &mut projection.attempt)
             .ok_or_else(no_projection)
@@ -317,7 +317,7 @@ impl Cycle<'_> {
         }
         let signing = self.signing()?;
         let maker = self.maker()?;
-        let Some(projection) = self.shop.projection.as_mut() else {
+        let Some(projection) = self.git.projection.as_mut() else {
             return Ok(None);
         };
         projection.made_by = Some(maker);
@@ -336,7 +336,7 @@ impl Cycle<'_> {
     }
 
     /// Returns as whom commits are made now.
-    fn maker(&mut self) -> Result<MadeBy, Fault> {
+    fn maker(&mut self) -> Result<MadeBy, CycleError> {
         let key = self.signing()?;
         Ok(MadeBy {
             committer: self.request.committer.clone(),
@@ -345,16 +345,16 @@ impl Cycle<'_> {
     }
 
     /// Returns what commits are signed with. One cycle asks once, so that its commits have one key.
-    fn signing(&mut self) -> Result<Option<Arc<SigningKey>>, Fault> {
+    fn signing(&mut self) -> Result<Option<Arc<SigningKey>>, CycleError> {
         if let Some(known) = &self.signing {
             return Ok(known.clone());
         }
-        let key = self.shop.keyring.signing().map_err(unsigned)?;
+        let key = self.git.keyring.signing().map_err(unsigned)?;
         self.signing = Some(key.clone());
         Ok(key)
     }
 }
 
-fn no_projection() -> Fault {
-    store_fault("no projection".to_owned())
+fn no_projection() -> CycleError {
+    store_error("no projection".to_owned())
 }

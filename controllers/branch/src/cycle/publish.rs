@@ -2,22 +2,22 @@
 
 use std::sync::Arc;
 
-use board::{ParentState, ParentView, ProvedBy, PublicationFault};
+use board::{ParentState, ParentView, ProvedBy, PublicationErrorKind};
 use repository::{Advertisement, DefaultBranch, PushOutcome, PushRequest};
 
-use super::fault::{from_remote, from_store, store_fault};
+use super::cycle_error::{from_remote, from_store, store_error};
+use super::git_context::BaseCommit;
 use super::order::{Cycle, Pushed};
-use super::workshop::Ground;
-use super::{Fault, ProvedBase, Published, Unanswered};
+use super::{CycleError, ProvedBase, Published, Unanswered};
 use crate::journal::{Numbers, Sent};
 use crate::message::TargetConfig;
 use crate::state::{BranchIdentity, PendingWrite};
 use model::CommitId;
 
 /// Concludes from one advertisement what the next commit builds on.
-pub(super) fn ground(identity: &BranchIdentity, advertisement: &Advertisement) -> Ground {
+pub(super) fn base_commit(identity: &BranchIdentity, advertisement: &Advertisement) -> BaseCommit {
     if let Some(tip) = advertisement.branch(&identity.branch) {
-        return Ground {
+        return BaseCommit {
             tip: Some(tip.clone()),
             root: Some(tip.clone()),
             parent: None,
@@ -46,7 +46,7 @@ pub(super) fn ground(identity: &BranchIdentity, advertisement: &Advertisement) -
             },
         },
     };
-    Ground {
+    BaseCommit {
         tip: None,
         root: parent.commit.clone(),
         parent: Some(parent),
@@ -62,12 +62,15 @@ fn found(branch: &model::BranchName, tip: &model::CommitId) -> ParentView {
 }
 
 /// Nothing is written while the parent is missing: a history of its own would be an orphan.
-pub(super) fn check_parent(identity: &BranchIdentity, ground: &Ground) -> Result<(), Fault> {
+pub(super) fn check_parent(
+    identity: &BranchIdentity,
+    base_commit: &BaseCommit,
+) -> Result<(), CycleError> {
     let Some(ParentView {
         state: ParentState::Missing,
         branch,
         ..
-    }) = &ground.parent
+    }) = &base_commit.parent
     else {
         return Ok(());
     };
@@ -82,8 +85,8 @@ pub(super) fn check_parent(identity: &BranchIdentity, ground: &Ground) -> Result
             identity.branch.as_str()
         ),
     };
-    Err(Fault {
-        kind: PublicationFault::ParentMissing,
+    Err(CycleError {
+        kind: PublicationErrorKind::ParentMissing,
         message,
         not_before: None,
         unanswered: None,
@@ -91,9 +94,9 @@ pub(super) fn check_parent(identity: &BranchIdentity, ground: &Ground) -> Result
 }
 
 /// Says that the server could take a push and does not.
-pub(super) fn refused(words: &str) -> Fault {
-    Fault {
-        kind: PublicationFault::PushRefused,
+pub(super) fn refused(words: &str) -> CycleError {
+    CycleError {
+        kind: PublicationErrorKind::PushRefused,
         message: format!("the server refused the push: {words}"),
         not_before: None,
         unanswered: None,
@@ -105,7 +108,7 @@ const NAMED_COMMITS: usize = 3;
 
 impl Cycle<'_> {
     /// Says which commits the server refused, and whose: rules of hosts are often about authors.
-    fn refused_push(&self, words: &str) -> Fault {
+    fn refused_push(&self, words: &str) -> CycleError {
         let named = self.pending.iter().take(NAMED_COMMITS).map(|write| {
             let author = write.author.signature(&self.request.committer);
             format!(
@@ -119,26 +122,26 @@ impl Cycle<'_> {
         if let Some(more @ 1..) = self.pending.len().checked_sub(NAMED_COMMITS) {
             commits = format!("{commits} and {more} more");
         }
-        Fault {
+        CycleError {
             message: format!("the server refused the push of commit {commits}: {words}"),
             ..refused(words)
         }
     }
 
     /// Sends what is pending, on condition that the branch is still where it was planned on.
-    pub(super) fn push(&mut self) -> Result<Pushed, Fault> {
-        let (Some(ground), Some(projection)) =
-            (self.shop.ground.clone(), self.shop.projection.as_ref())
+    pub(super) fn push(&mut self) -> Result<Pushed, CycleError> {
+        let (Some(base_commit), Some(projection)) =
+            (self.git.base_commit.clone(), self.git.projection.as_ref())
         else {
-            return Err(store_fault("nothing is prepared to be pushed".to_owned()));
+            return Err(store_error("nothing is prepared to be pushed".to_owned()));
         };
         let Some(new) = projection.attempt.tip().cloned() else {
-            return Err(store_fault("the prepared commits have no tip".to_owned()));
+            return Err(store_error("the prepared commits have no tip".to_owned()));
         };
-        let parent = ground.parent.as_ref();
+        let parent = base_commit.parent.as_ref();
         let request = PushRequest {
-            branch: self.shop.identity.branch.clone(),
-            expected: ground.tip.clone(),
+            branch: self.git.identity.branch.clone(),
+            expected: base_commit.tip.clone(),
             new: new.clone(),
             pack: projection
                 .attempt
@@ -148,8 +151,8 @@ impl Cycle<'_> {
                 .and_then(|parent| Some((parent.branch.clone()?, parent.commit.clone()?))),
             must_be_empty: parent.is_some_and(|parent| parent.state == ParentState::Unborn),
         };
-        self.note(&new, ground.tip.as_ref())?;
-        match self.shop.remote.push(&request) {
+        self.note(&new, base_commit.tip.as_ref())?;
+        match self.git.remote.push(&request) {
             PushOutcome::Landed { tip } => self.land(tip).map(|()| Pushed::Landed),
             PushOutcome::Moved { now, advertisement } => {
                 Ok(Pushed::Moved(now.map(|_| Box::new(advertisement))))
@@ -159,10 +162,10 @@ impl Cycle<'_> {
             PushOutcome::Ambiguous { sent, cause } => {
                 let unanswered = Unanswered {
                     commit: sent,
-                    on: ground.tip,
+                    on: base_commit.tip,
                     through: self.pending.last().map(|last| last.id),
                 };
-                Err(Fault {
+                Err(CycleError {
                     unanswered: Some(unanswered),
                     ..from_remote(&cause)
                 })
@@ -171,12 +174,12 @@ impl Cycle<'_> {
     }
 
     /// Notes what is about to be sent. A push of snapshots alone needs no note: a new writer starts with newer ones.
-    fn note(&self, commit: &CommitId, on: Option<&CommitId>) -> Result<(), Fault> {
+    fn note(&self, commit: &CommitId, on: Option<&CommitId>) -> Result<(), CycleError> {
         let mut numbers = Numbers::default();
         for write in &self.pending {
             numbers.extend(&write.numbers);
         }
-        let Some(ledger) = self.shop.ledger.as_ref().filter(|_| !numbers.is_empty()) else {
+        let Some(ledger) = self.git.ledger.as_ref().filter(|_| !numbers.is_empty()) else {
             return Ok(());
         };
         let sent = Sent {
@@ -184,15 +187,15 @@ impl Cycle<'_> {
             on: on.cloned(),
             numbers,
         };
-        ledger.note(&sent).map_err(|closed| Fault {
-            kind: PublicationFault::Unreachable,
+        ledger.note(&sent).map_err(|closed| CycleError {
+            kind: PublicationErrorKind::Unreachable,
             message: closed.to_string(),
             not_before: None,
             unanswered: None,
         })
     }
 
-    fn land(&mut self, tip: model::CommitId) -> Result<(), Fault> {
+    fn land(&mut self, tip: model::CommitId) -> Result<(), CycleError> {
         if let Some(last) = self.pending.last() {
             self.outcome.published = Some(Published {
                 tip: tip.clone(),
@@ -206,34 +209,34 @@ impl Cycle<'_> {
             parent: None,
         });
         let written = std::mem::take(&mut self.pending);
-        self.shop.ground = Some(Ground {
+        self.git.base_commit = Some(BaseCommit {
             tip: Some(tip.clone()),
             root: Some(tip),
             parent: None,
         });
-        if let Some(projection) = self.shop.projection.take() {
-            let store = self.shop.opened_store()?;
+        if let Some(projection) = self.git.projection.take() {
+            let store = self.git.opened_store()?;
             // The push is done whatever the cache says: a store that cannot take the objects is fetched again.
             if let Err(error) = store.accept(projection.attempt) {
-                tracing::warn!(branch = %self.shop.identity.key, %error, "dropping the local store");
-                self.shop.drop_store();
+                tracing::warn!(branch = %self.git.identity.key, %error, "dropping the local store");
+                self.git.drop_store();
                 return Ok(());
             }
         }
-        self.look_at_written(&written);
+        self.scan_written(&written);
         Ok(())
     }
 
     /// Looks at the folders that were just published: what was written may have another layout.
-    fn look_at_written(&mut self, written: &[Arc<PendingWrite>]) {
+    fn scan_written(&mut self, written: &[Arc<PendingWrite>]) {
         let is_written =
             |target: &Arc<TargetConfig>| written.iter().any(|write| write.target.key == target.key);
         let mut targets = self.request.targets.clone();
         targets.retain(is_written);
-        if let Err(fault) = self.scan_folders(&targets) {
+        if let Err(cycle_error) = self.scan_folders(&targets) {
             // The push is done, and the next look starts with a store that is fetched again.
-            tracing::warn!(branch = %self.shop.identity.key, "dropping the local store: {}", fault.message);
-            self.shop.drop_store();
+            tracing::warn!(branch = %self.git.identity.key, "dropping the local store: {}", cycle_error.message);
+            self.git.drop_store();
         }
     }
 }

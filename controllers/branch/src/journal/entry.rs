@@ -15,7 +15,7 @@ use super::{DeliveryNumber, Entry, JournalKey, RecoveredDelivery, Sent, Settled}
 /// What kind of record it is. Numbers are never given anew.
 const OWNER: u8 = 1;
 const ACCEPTED: u8 = 2;
-const ACCEPTED_SEALED: u8 = 3;
+const ACCEPTED_ENCRYPTED: u8 = 3;
 const SENT: u8 = 4;
 const SETTLED: u8 = 5;
 
@@ -78,8 +78,8 @@ pub(super) fn encode(entry: &Entry<'_>, key: Option<&JournalKey>) -> Option<(u8,
             let plain = zeroize::Zeroizing::new(json(&written));
             let place = number.0.to_le_bytes();
             let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
-            let sealed = key?.seal(&plain, &place, &mut random);
-            Some((ACCEPTED_SEALED, [place.as_slice(), &sealed].concat()))
+            let encrypted = key?.encrypt(&plain, &place, &mut random);
+            Some((ACCEPTED_ENCRYPTED, [place.as_slice(), &encrypted].concat()))
         }
         Entry::Sent(sent) => Some((SENT, json(sent))),
         Entry::Settled(settled) => Some((SETTLED, json(settled))),
@@ -91,7 +91,7 @@ pub(super) fn decode(kind: u8, bytes: &[u8], key: Option<&JournalKey>) -> Record
     let read = match kind {
         OWNER => serde_json::from_slice(bytes).ok().map(Record::Header),
         ACCEPTED => serde_json::from_slice(bytes).ok().map(Record::Accepted),
-        ACCEPTED_SEALED => unlock(bytes, key),
+        ACCEPTED_ENCRYPTED => unlock(bytes, key),
         SENT => serde_json::from_slice(bytes).ok().map(Record::Sent),
         SETTLED => serde_json::from_slice(bytes).ok().map(Record::Settled),
         _ => None,
@@ -100,9 +100,9 @@ pub(super) fn decode(kind: u8, bytes: &[u8], key: Option<&JournalKey>) -> Record
 }
 
 fn unlock(bytes: &[u8], key: Option<&JournalKey>) -> Option<Record> {
-    let (place, sealed) = bytes.split_first_chunk::<8>()?;
+    let (place, encrypted) = bytes.split_first_chunk::<8>()?;
     let number = DeliveryNumber(u64::from_le_bytes(*place));
-    let opened = key.and_then(|key| key.open(sealed, place));
+    let opened = key.and_then(|key| key.open(encrypted, place));
     let read = opened.and_then(|plain| serde_json::from_slice(&plain).ok());
     Some(read.map_or(Record::Locked(number), Record::Accepted))
 }

@@ -21,7 +21,7 @@ use super::{
 
 /// A file is written anew when it is longer than this and four times as long as what is not settled, so that each
 /// record is copied less than once on the average.
-const WORTH_IT: u64 = 1 << 20;
+const MIN_COMPACTION_BYTES: u64 = 1 << 20;
 
 /// What Linux says of a network's file system whose locks nobody serves (`ENOLCK`).
 const NO_LOCKS: i32 = 37;
@@ -520,7 +520,7 @@ impl Journal for FileJournal {
         }
     }
 
-    fn mend(&mut self) -> Result<(), JournalError> {
+    fn repair(&mut self) -> Result<(), JournalError> {
         match self.usable() {
             Ok(_) => return Ok(()),
             Err(error @ JournalError::Vanished { .. }) => {
@@ -538,7 +538,7 @@ impl Journal for FileJournal {
     fn tidy(&mut self) -> Result<(), JournalError> {
         let result = if self.live.is_empty() && self.end > self.begin {
             self.cut()
-        } else if self.end > WORTH_IT && self.end > self.alive.saturating_mul(4) {
+        } else if self.end > MIN_COMPACTION_BYTES && self.end > self.alive.saturating_mul(4) {
             self.usable().map(drop).and_then(|()| self.rewrite())
         } else {
             Ok(())

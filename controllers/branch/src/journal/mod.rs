@@ -7,25 +7,23 @@
 //!
 //! Snapshots are not written down: a watch that starts again brings a newer one, and the operator is their author.
 //!
-//! Reading order: [`numbers`] (how writes are told apart), `frame` (how one record lies in the file and what is damage),
+//! Reading order: `frame` (how one record lies in the file and what is damage),
 //! `entry` (what a record says, and the encryption of sensitive content), [`file`](mod@file) (the journal on a disk).
 
 mod entry;
 pub mod file;
 mod frame;
-pub mod numbers;
 #[cfg(test)]
 mod tests;
 
 use std::io;
 use std::path::PathBuf;
 
-use model::{CommitId, Delivery, FolderPath, Millis};
-use serde::{Deserialize, Serialize};
+use model::{Delivery, FolderPath, Millis};
 
 pub use file::{FileJournal, Left, Owner};
-pub use numbers::{DeliveryNumber, Numbers};
-pub use sealing::JournalKey;
+pub use machine::journal::*;
+pub use sops::JournalKey;
 
 /// Keeps accepted writes until they are settled. One writer owns it; nothing else touches what it keeps.
 pub trait Journal: Send + 'static {
@@ -35,7 +33,7 @@ pub trait Journal: Send + 'static {
     /// Appends the entries in order. With [`Durability::Synced`] they outlive a crash of the machine once it returns.
     ///
     /// # Errors
-    /// Fails when they may not last. Nothing can be appended until [`mend`](Self::mend) has worked.
+    /// Fails when they may not last. Nothing can be appended until [`repair`](Self::mend) has worked.
     fn append(
         &mut self,
         entries: &[Entry<'_>],
@@ -43,7 +41,7 @@ pub trait Journal: Send + 'static {
     ) -> Result<Appended, JournalError>;
 
     /// Keeps in mind the pushes and settlements among entries that could not be appended, until
-    /// [`mend`](Self::mend) works. What is settled goes at once where that takes no room: a later writer must not
+    /// [`repair`](Self::mend) works. What is settled goes at once where that takes no room: a later writer must not
     /// publish it again, over newer changes that were never written down.
     fn note_unwritten(&mut self, entries: &[Entry<'_>]);
 
@@ -51,7 +49,7 @@ pub trait Journal: Send + 'static {
     ///
     /// # Errors
     /// Fails while what caused the failure lasts.
-    fn mend(&mut self) -> Result<(), JournalError>;
+    fn repair(&mut self) -> Result<(), JournalError>;
 
     /// Drops what is settled, when there is enough of it.
     ///
@@ -78,39 +76,6 @@ pub enum Entry<'a> {
     Sent(&'a Sent),
     /// Writes need nothing more.
     Settled(&'a Settled),
-}
-
-/// A commit that is about to be sent, or was.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sent {
-    /// The commit; those below it that are sent along with it are not named.
-    pub commit: CommitId,
-    /// The tip that it is sent on, below which it cannot be.
-    pub on: Option<CommitId>,
-    /// The writes that are in it and in the commits sent along with it.
-    pub numbers: Numbers,
-}
-
-/// Writes that need nothing more.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settled {
-    /// Which.
-    pub numbers: Numbers,
-    /// Why not.
-    pub how: Settlement,
-}
-
-/// Why a write needs nothing more.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Settlement {
-    /// It is on the remote.
-    Published,
-    /// The remote holds what it says already.
-    Unneeded,
-    /// It was judged and cannot be written.
-    Refused,
-    /// Its target takes nothing, is another one by now, or did not come back. A snapshot brings the state.
-    Dropped,
 }
 
 /// How far appended entries last.
@@ -144,20 +109,6 @@ pub struct Recovered {
     pub losses: Vec<String>,
     /// Why nothing can be appended, if so.
     pub trouble: Option<JournalError>,
-}
-
-/// A write that was accepted by an earlier writer.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct RecoveredDelivery {
-    /// Its number.
-    pub number: DeliveryNumber,
-    /// The folder that it was meant for, if it was known.
-    pub folder: Option<FolderPath>,
-    /// When it arrived, in wall time, which says what shared a commit window with it.
-    #[serde(default)]
-    pub arrived: Millis,
-    /// The write.
-    pub delivery: Delivery,
 }
 
 /// Why a journal cannot keep what it is given.

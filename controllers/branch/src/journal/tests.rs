@@ -11,7 +11,7 @@ use model::{
     RepositoryUrl, Scope, Selector, ServedType, TargetKey, TypeId,
 };
 use proptest::prelude::*;
-use sealing::FingerprintKey;
+use sops::FingerprintKey;
 
 use super::*;
 
@@ -100,7 +100,7 @@ fn settle(journal: &mut FileJournal, numbers: impl IntoIterator<Item = u64>) {
 
 fn send(journal: &mut FileJournal, commit: char, numbers: impl IntoIterator<Item = u64>) -> Sent {
     let sent = Sent {
-        commit: CommitId::new(commit.to_string().repeat(40)).unwrap(),
+        commit: model::CommitId::new(commit.to_string().repeat(40)).unwrap(),
         on: None,
         numbers: numbers.into_iter().map(DeliveryNumber).collect(),
     };
@@ -322,7 +322,7 @@ fn d33_a_journal_that_cannot_be_read_is_put_aside_and_not_written_over() {
     assert!(recovered.trouble.is_some() && recovered.deliveries.is_empty());
     fs::remove_dir(scene.path()).unwrap();
     fs::rename(&elsewhere, scene.path()).unwrap();
-    journal.mend().unwrap();
+    journal.repair().unwrap();
     accept(&mut journal, 7, &some(1)[0]).unwrap();
     assert_eq!(
         fs::read(scene.path().with_extension("unread")).unwrap(),
@@ -335,10 +335,10 @@ fn d33_a_journal_that_cannot_be_read_is_put_aside_and_not_written_over() {
 #[test]
 fn d33_a_journal_has_one_writer_and_the_next_waits_for_it() {
     let (scene, mut first) = Scene::with(&some(1));
-    let (told, hears) = std::sync::mpsc::channel();
+    let (reported, hears) = std::sync::mpsc::channel();
     std::thread::scope(|threads| {
         let second = threads.spawn(|| {
-            told.send(()).unwrap();
+            reported.send(()).unwrap();
             scene.start().1
         });
         hears.recv().unwrap();
@@ -360,7 +360,7 @@ fn d33_who_waits_for_a_lock_that_is_removed_waits_for_the_one_in_its_place() {
             std::thread::yield_now();
         }
         fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
-        first.mend().unwrap();
+        first.repair().unwrap();
         accept(&mut first, 2, &some(2)[1]).unwrap();
         assert!(!second.is_finished());
         drop(first);
@@ -381,11 +381,11 @@ fn d33_what_another_process_began_in_a_new_folder_is_not_written_over() {
     fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
     let (mut second, _) = scene.start();
     accept(&mut second, 7, &some(2)[1]).unwrap();
-    let error = first.mend().unwrap_err();
+    let error = first.repair().unwrap_err();
     assert!(matches!(error, JournalError::Taken { .. }), "{error}");
     let theirs = scene.bytes();
     drop(second);
-    first.mend().unwrap();
+    first.repair().unwrap();
     assert_eq!(
         fs::read(scene.path().with_extension("unread")).unwrap(),
         theirs
@@ -507,7 +507,7 @@ fn a_file_that_disappears_is_noticed_and_made_anew_with_what_it_held() {
     fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
     let error = accept(&mut journal, 3, &all[2]).unwrap_err();
     assert!(matches!(error, JournalError::Vanished { .. }), "{error}");
-    journal.mend().unwrap();
+    journal.repair().unwrap();
     accept(&mut journal, 3, &all[2]).unwrap();
     let lock = File::open(scene.path().with_extension("lock")).unwrap();
     assert!(lock.try_lock().is_err(), "it has one writer all the same");
@@ -529,9 +529,9 @@ fn d33_a_full_disk_is_told_and_the_journal_works_again_when_there_is_room() {
     assert!(trouble.contains("free space"), "{trouble}");
     let error = accept(&mut journal, 2, &all[1]).unwrap_err();
     assert!(matches!(error, JournalError::Closed { .. }), "{error}");
-    assert!(journal.mend().is_err());
+    assert!(journal.repair().is_err());
     fs::remove_file(&successor).unwrap();
-    journal.mend().unwrap();
+    journal.repair().unwrap();
     accept(&mut journal, 3, &all[2]).unwrap();
     drop(journal);
     assert_eq!(

@@ -1,6 +1,6 @@
 //! Runs the machine: inbox, clock, timers, the Git job, the journal. No decisions.
 
-mod desk;
+mod journal_writer;
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -13,16 +13,16 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 
-use crate::cycle::{CycleOutcome, CycleRequest, Workshop};
+use crate::cycle::{CycleOutcome, CycleRequest, GitContext};
 use crate::effect::{Dropped, Effect, Occurrence};
-use crate::handle::{BranchHandle, Envelope, LIFECYCLE_ROOM, Letter, PAYLOAD_ROOM};
+use crate::handle::{BranchHandle, Envelope, InboxItem, LIFECYCLE_CAPACITY, PAYLOAD_CAPACITY};
+use crate::host_limiter::{HostLimiter, HostPermits, Permit};
 use crate::journal::Journal;
 use crate::message::{Accepted, BranchMessage, Event};
 use crate::metrics::BranchMetrics;
 use crate::record::{Line, Recorder, effects_without_content, without_content};
 use crate::state::{BranchIdentity, BranchState, Settings};
-use crate::turns::{Turn, Turns, TurnsAtHost};
-use desk::{Batch, Desk};
+use journal_writer::{Batch, JournalWriter};
 
 /// How many Git jobs run at once, in all branches. Each takes a thread of the runtime's pool, of which there are 512,
 /// and may wait for another one: to write the journal, or to read a key. So they must not take them all.
@@ -65,7 +65,7 @@ impl Clock for SystemClock {
 /// Everything that a branch writer is started with.
 pub struct BranchActor {
     state: BranchState,
-    workshop: Option<Workshop>,
+    git_context: Option<GitContext>,
     /// A way to the remote that waits for the running job to end.
     next_remote: Option<Box<dyn repository::Remote>>,
     inbox: mpsc::Receiver<Envelope>,
@@ -74,34 +74,34 @@ pub struct BranchActor {
     /// What is fed once nothing waits any more. From then on nothing is taken in.
     last: Option<Event>,
     takes_in: bool,
-    desk: Desk,
+    journal_writer: JournalWriter,
     intake: watch::Sender<IntakeState>,
     publisher: Publisher<BranchView>,
     clock: Arc<dyn Clock>,
     occurrences: mpsc::Sender<Occurrence>,
     metrics: BranchMetrics,
     recorder: Option<(Recorder, String)>,
-    turns: TurnsAtHost,
+    host_limiter: HostPermits,
     /// A turn that was asked for.
-    coming: Option<Coming>,
+    coming: Option<Incoming>,
     /// The turn that came, until a job has it.
-    leave: Option<Leave>,
+    leave: Option<JobPermits>,
     job: Option<Job>,
     /// A cycle was asked for and there is nothing to run it with.
     cannot_start: bool,
-    spare: Box<dyn Fn() -> Option<Workshop> + Send>,
+    spare: Box<dyn Fn() -> Option<GitContext> + Send>,
 }
 
 /// What a Git job needs before it may begin: a turn at the host, and a thread.
-type Leave = (Turn, Option<SemaphorePermit<'static>>);
-type Coming = Pin<Box<dyn Future<Output = Leave> + Send>>;
+type JobPermits = (Permit, Option<SemaphorePermit<'static>>);
+type Incoming = Pin<Box<dyn Future<Output = JobPermits> + Send>>;
 
 /// A Git job that runs.
 type Job = Pin<Box<dyn Future<Output = JobEnd> + Send>>;
-type JobEnd = Result<(Workshop, CycleOutcome), JoinError>;
+type JobEnd = Result<(GitContext, CycleOutcome), JoinError>;
 
 /// What joins a branch writer to the rest of the process.
-pub struct Surroundings {
+pub struct Dependencies {
     /// Tells the time.
     pub clock: Arc<dyn Clock>,
     /// Where people are told what happened; a full channel drops and counts.
@@ -114,13 +114,13 @@ pub struct Surroundings {
     pub journal: Option<Box<dyn Journal>>,
     /// How long the journal may take to be written before changes are taken without it, in milliseconds (usually
     /// 30,000).
-    pub disk_patience: Millis,
+    pub disk_timeout: Millis,
     /// Which types are sensitive now; what an earlier writer accepted may have been judged by another list.
     pub sensitivity: Sensitivity,
     /// What all branch writers of the process share, so that not all of them speak with one host at once.
-    pub turns: Arc<Turns>,
+    pub host_limiter: Arc<HostLimiter>,
     /// Makes a new workshop after a job broke down and took the old one with it.
-    pub spare: Box<dyn Fn() -> Option<Workshop> + Send>,
+    pub spare: Box<dyn Fn() -> Option<GitContext> + Send>,
 }
 
 impl BranchActor {
@@ -129,8 +129,8 @@ impl BranchActor {
         identity: BranchIdentity,
         settings: Settings,
         committer: model::Signature,
-        workshop: Workshop,
-        around: Surroundings,
+        git_context: GitContext,
+        around: Dependencies,
     ) -> (Self, BranchHandle, Reader<BranchView>) {
         let name = identity.key.to_string();
         if let Some(recorder) = &around.recorder {
@@ -140,42 +140,42 @@ impl BranchActor {
                 committer: committer.clone(),
             });
         }
-        let desk = Desk::new(
+        let journal_writer = JournalWriter::new(
             around.journal,
             around.sensitivity,
-            around.disk_patience,
+            around.disk_timeout,
             identity.key.clone(),
             Arc::clone(&around.clock),
             around.metrics.clone(),
         );
-        let turns = around.turns.at_host_of(&identity.repository);
+        let host_limiter = around.host_limiter.at_host_of(&identity.repository);
         let state = BranchState::new(identity, settings, committer);
-        let (sender, inbox) = mpsc::channel(PAYLOAD_ROOM + LIFECYCLE_ROOM);
+        let (sender, inbox) = mpsc::channel(PAYLOAD_CAPACITY + LIFECYCLE_CAPACITY);
         let (intake, intake_reader) = watch::channel(IntakeState::Open);
         let publisher = Publisher::new(state.view());
         let reader = publisher.reader();
         let handle = BranchHandle {
             inbox: sender,
-            room: Arc::new(Semaphore::new(PAYLOAD_ROOM)),
+            room: Arc::new(Semaphore::new(PAYLOAD_CAPACITY)),
             intake: intake_reader,
             clock: Arc::clone(&around.clock),
         };
         let actor = Self {
             state,
-            workshop: Some(workshop),
+            git_context: Some(git_context),
             next_remote: None,
             inbox,
             waiting: VecDeque::new(),
             last: None,
             takes_in: true,
-            desk,
+            journal_writer,
             intake,
             publisher,
             clock: around.clock,
             occurrences: around.occurrences,
             metrics: around.metrics,
             recorder: around.recorder.map(|recorder| (recorder, name)),
-            turns,
+            host_limiter,
             coming: None,
             leave: None,
             job: None,
@@ -208,12 +208,12 @@ impl BranchActor {
                 leave = join(&mut self.coming), if self.coming.is_some() => {
                     self.coming = None;
                     self.leave = Some(leave);
-                    Event::TurnCame.into()
+                    Event::PermitGranted.into()
                 }
                 outcome = join(&mut self.job), if self.job.is_some() => self.take_back(outcome).into(),
-                batch = self.desk.next(self.clock.as_ref(), cannot_publish) => batch,
+                batch = self.journal_writer.next(self.clock.as_ref(), cannot_publish) => batch,
                 () = std::future::ready(()), if self.can_take_waiting() => self.take_waiting(),
-                envelope = self.inbox.recv(), if self.takes_in && !self.desk.is_busy() => {
+                envelope = self.inbox.recv(), if self.takes_in && !self.journal_writer.is_busy() => {
                     self.receive(envelope);
                     Batch::default()
                 }
@@ -233,7 +233,7 @@ impl BranchActor {
         // A turn that may still come is somebody else's.
         self.coming = None;
         self.leave = None;
-        self.desk.close(self.clock.as_ref()).await;
+        self.journal_writer.close(self.clock.as_ref()).await;
         ended.unwrap_or_default()
     }
 
@@ -241,10 +241,10 @@ impl BranchActor {
     /// written before that: what it holds is older than what comes in. While the disk is silent people are told, letters
     /// are taken and wait, and a process that stops does not wait.
     async fn recover(&mut self, shutdown: &CancellationToken) -> Option<Event> {
-        let Some(mut reading) = self.desk.read() else {
+        let Some(mut reading) = self.journal_writer.read() else {
             return Some(Event::Deadline);
         };
-        let silent_at = Some(self.desk.silent_at());
+        let silent_at = Some(self.journal_writer.silent_at());
         let mut is_told = false;
         let clock = Arc::clone(&self.clock);
         let read = loop {
@@ -253,13 +253,13 @@ impl BranchActor {
                 () = shutdown.cancelled(), if is_told => return None,
                 () = sleep_until(silent_at, clock.as_ref()), if !is_told => {
                     is_told = true;
-                    self.desk.tell_unread();
+                    self.journal_writer.report_unread();
                     self.publish();
                 }
                 envelope = self.inbox.recv(), if self.takes_in => self.receive(envelope),
             }
         };
-        let recovered = self.desk.take_read(read).await;
+        let recovered = self.journal_writer.take_read(read).await;
         Some(recovered.unwrap_or(Event::Deadline))
     }
 
@@ -287,7 +287,7 @@ impl BranchActor {
     }
 
     fn can_take_waiting(&self) -> bool {
-        !self.desk.is_busy() && (!self.waiting.is_empty() || self.last.is_some())
+        !self.journal_writer.is_busy() && (!self.waiting.is_empty() || self.last.is_some())
     }
 
     /// Takes what waits, as much of it as the disk is written for at once. Returns what needs no disk.
@@ -297,7 +297,7 @@ impl BranchActor {
             // The folder of a target has to be known before a change for it is written down.
             let is_settings = matches!(
                 envelope.letter,
-                Letter::Message(BranchMessage::ConfigureTarget(_))
+                InboxItem::Message(BranchMessage::ConfigureTarget(_))
             );
             if is_settings && batch.has_deliveries() {
                 self.waiting.push_front(envelope);
@@ -309,12 +309,12 @@ impl BranchActor {
             }
         }
         let ready = if batch.has_deliveries() {
-            self.desk.write(batch)
+            self.journal_writer.write(batch)
         } else {
             Some(batch)
         };
         let mut ready = ready.unwrap_or_default();
-        if self.waiting.is_empty() && !self.desk.is_busy() {
+        if self.waiting.is_empty() && !self.journal_writer.is_busy() {
             ready.events.extend(self.last.take());
         }
         ready
@@ -323,15 +323,15 @@ impl BranchActor {
     fn put(&mut self, envelope: Envelope, batch: &mut Batch) {
         let arrived = envelope.arrived;
         let message = match envelope.letter {
-            Letter::Delivery(delivery) => {
+            InboxItem::Delivery(delivery) => {
                 let folder = self.state.folder_of(&delivery.target);
                 batch.folders.push(folder);
-                let number = self.desk.number();
+                let number = self.journal_writer.number();
                 let delivery = *delivery;
                 BranchMessage::Deliver(Box::new(Accepted { number, delivery }))
             }
-            Letter::Message(message) => message,
-            Letter::Remote(remote) => {
+            InboxItem::Message(message) => message,
+            InboxItem::Remote(remote) => {
                 self.next_remote = Some(remote);
                 BranchMessage::CredentialChanged
             }
@@ -367,10 +367,10 @@ impl BranchActor {
         let mut ended = None;
         for effect in effects {
             match effect {
-                Effect::AskForTurn => self.ask_for_turn(),
+                Effect::RequestPermit => self.request_permit(),
                 Effect::RunCycle(request) => self.start(*request),
                 Effect::Announce(occurrence) => self.announce(*occurrence),
-                Effect::Settle(settled) => self.desk.settle(settled),
+                Effect::Settle(settled) => self.journal_writer.settle(settled),
                 Effect::Dropped(dropped) => self.note_dropped(&dropped),
                 Effect::Stopped { unpublished } => ended = Some(unpublished),
             }
@@ -385,31 +385,31 @@ impl BranchActor {
 
     fn publish(&self) {
         let mut view = self.state.view();
-        view.journal = self.desk.state().clone();
+        view.journal = self.journal_writer.state().clone();
         self.publisher.set(view);
     }
 
-    fn ask_for_turn(&mut self) {
-        let turn = self.turns.clone().wait();
+    fn request_permit(&mut self) {
+        let permit = self.host_limiter.clone().wait();
         self.coming = Some(Box::pin(async move {
-            let turn = turn.await;
+            let permit = permit.await;
             // It is never closed; without one the job would run all the same.
-            (turn, GIT_JOBS.acquire().await.ok())
+            (permit, GIT_JOBS.acquire().await.ok())
         }));
     }
 
     fn start(&mut self, request: CycleRequest) {
         let leave = self.leave.take();
-        let workshop = self.workshop.take().or_else(|| (self.spare)());
-        let (Some(mut workshop), Some((turn, thread))) = (workshop, leave) else {
+        let git_context = self.git_context.take().or_else(|| (self.spare)());
+        let (Some(mut git_context), Some((permit, thread))) = (git_context, leave) else {
             self.cannot_start = true;
             return;
         };
         if let Some(remote) = self.next_remote.take() {
-            workshop.use_remote(remote);
+            git_context.use_remote(remote);
         }
-        if let Some(ledger) = self.desk.ledger() {
-            workshop.use_ledger(ledger);
+        if let Some(ledger) = self.journal_writer.ledger() {
+            git_context.use_ledger(ledger);
         }
         let metrics = self.metrics.clone();
         let work = move || {
@@ -419,7 +419,7 @@ impl BranchActor {
             let may_push =
                 request.publish && !(request.drafts.is_empty() && request.pending.is_empty());
             let (drafts, pending) = (request.drafts.clone(), request.pending.clone());
-            let outcome = workshop.run(request);
+            let outcome = git_context.run(request);
             metrics.note_cycle(&outcome, may_push, started.elapsed());
             for replay in &outcome.replayed {
                 if let Some(before) = pending.iter().find(|write| write.id == replay.id) {
@@ -431,20 +431,20 @@ impl BranchActor {
                     metrics.note_draft(draft, &decided.result);
                 }
             }
-            (workshop, outcome)
+            (git_context, outcome)
         };
         let work = tokio::task::spawn_blocking(work);
-        self.job = Some(Box::pin(turn.during(work)));
+        self.job = Some(Box::pin(permit.during(work)));
     }
 
     fn take_back(&mut self, outcome: JobEnd) -> Event {
         self.job = None;
         match outcome {
-            Ok((workshop, outcome)) => {
-                self.workshop = Some(workshop);
-                if let Some(fault) = &outcome.fault {
+            Ok((git_context, outcome)) => {
+                self.git_context = Some(git_context);
+                if let Some(cycle_error) = &outcome.cycle_error {
                     let branch = &self.state.identity().key;
-                    tracing::warn!(%branch, kind = ?fault.kind, "cannot publish: {}", fault.message);
+                    tracing::warn!(%branch, kind = ?cycle_error.kind, "cannot publish: {}", cycle_error.message);
                 }
                 Event::CycleDone(Box::new(outcome))
             }

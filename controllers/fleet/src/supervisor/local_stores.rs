@@ -12,7 +12,7 @@ use branch::metrics::Metrics;
 use model::{GitBranchKey, Uid};
 use tokio::sync::mpsc;
 
-use super::{Again, Fleet};
+use super::{Fleet, RestartKind};
 use crate::stores;
 
 impl Fleet {
@@ -75,8 +75,8 @@ impl Fleet {
     fn uids_in_use(&self) -> BTreeSet<Uid> {
         let running = self.branches.values().map(|slot| slot.order.uid.clone());
         let waiting = self.restarts.iter().filter_map(|again| match again {
-            Again::Branch(order) => Some(order.uid.clone()),
-            Again::Source(_) => None,
+            RestartKind::Branch(order) => Some(order.uid.clone()),
+            RestartKind::Source(_) => None,
         });
         running.chain(waiting).collect()
     }
@@ -102,7 +102,7 @@ impl Removal {
     fn remove_journals(&self, journals: &[PathBuf]) {
         let mut unsettled = 0;
         for journal in journals {
-            unsettled += self.tell_of(journal);
+            unsettled += self.report_journal(journal);
             stores::remove(journal);
         }
         if unsettled == 0 {
@@ -113,15 +113,15 @@ impl Removal {
             .note_given_up(branch.map(|(branch, _)| branch), unsettled);
         if let Some((branch, uid)) = self.branch.clone() {
             let count = unsettled;
-            let told = Occurrence::GivenUp { branch, uid, count };
-            if let Err(error) = self.occurrences.try_send(told) {
+            let reported = Occurrence::GivenUp { branch, uid, count };
+            if let Err(error) = self.occurrences.try_send(reported) {
                 tracing::debug!(%error, "an Event is dropped");
             }
         }
     }
 
     /// Tells what is in a journal that goes. Returns how many changes.
-    fn tell_of(&self, journal: &Path) -> u64 {
+    fn report_journal(&self, journal: &Path) -> u64 {
         let left = match Left::read(journal) {
             Ok(left) => left,
             Err(error) => {

@@ -21,13 +21,13 @@ use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::crew::{BranchSlot, Lookups, SourceSlot, enlist_branch, enlist_source};
 use crate::order::{BranchOrder, BranchSigning, Command, FleetHandle, MirrorOrder, SourceOrder};
 use crate::placement::{Due, Incarnation, Placements};
-use crate::restarts::{Restarts, Who};
+use crate::restarts::{ActorKey, Restarts};
+use crate::workers::{BranchSlot, Lookups, SourceSlot, enlist_branch, enlist_source};
 
 /// How many commands may wait.
-const INBOX: usize = 64;
+const INBOX_CAPACITY: usize = 64;
 /// How long actors may take to end after the budget, once their conversations were cut off.
 const CUT_OFF: Duration = Duration::from_secs(3);
 
@@ -64,15 +64,15 @@ pub struct Fleet {
     sources: BTreeMap<KubeProviderKey, SourceSlot>,
     placements: Placements,
     actors: JoinSet<()>,
-    who: BTreeMap<Id, Who>,
-    restarts: Restarts<Again>,
+    who: BTreeMap<Id, ActorKey>,
+    restarts: Restarts<RestartKind>,
     next_incarnation: Incarnation,
     /// Ends every conversation with a Git server.
     calls: CancellationToken,
 }
 
 /// What is started again.
-enum Again {
+enum RestartKind {
     Branch(Box<BranchOrder>),
     Source(Box<SourceOrder>),
 }
@@ -81,7 +81,7 @@ impl Fleet {
     /// Prepares a fleet without actors, and the handle to ask it for some. It writes who runs into the
     /// directory.
     pub fn new(settings: Settings, directory: DirectoryWriter) -> (Self, FleetHandle) {
-        let (sender, commands) = mpsc::channel(INBOX);
+        let (sender, commands) = mpsc::channel(INBOX_CAPACITY);
         let handle = FleetHandle {
             commands: sender,
             directory: directory.reader(),
@@ -116,7 +116,7 @@ impl Fleet {
                     None => break,
                 },
             }
-            self.tell_due().await;
+            self.send_due().await;
         }
         self.end().await;
     }
@@ -128,9 +128,9 @@ impl Fleet {
             Command::RetireBranch(key) => self.retire_branch(&key).await,
             Command::Protect(key, journal_key) => self.protect(&key, journal_key),
             Command::Sign(key, signing) => self.sign(&key, signing).await,
-            Command::Look(key) => {
+            Command::Refresh(key) => {
                 if let Some(slot) = self.branches.get(&key) {
-                    let _gone = slot.handle.tell(BranchMessage::Look).await;
+                    let _gone = slot.handle.notify(BranchMessage::Refresh).await;
                 }
             }
             Command::KeepSource(order) => self.keep_source(*order),
@@ -153,8 +153,8 @@ impl Fleet {
     async fn keep_branch(&mut self, mut order: BranchOrder) {
         let key = order.identity.key.clone();
         let Some(slot) = self.branches.get_mut(&key) else {
-            let again = Again::Branch(Box::new(order));
-            return self.start_unless_waiting(&Who::Branch(key), again);
+            let again = RestartKind::Branch(Box::new(order));
+            return self.start_unless_waiting(&ActorKey::Branch(key), again);
         };
         let same_writer = slot.order.identity == order.identity
             && slot.order.uid == order.uid
@@ -167,7 +167,7 @@ impl Fleet {
         if slot.order.committer != order.committer {
             let _gone = slot
                 .handle
-                .tell(BranchMessage::UseCommitter(order.committer.clone()))
+                .notify(BranchMessage::UseCommitter(order.committer.clone()))
                 .await;
         }
         if slot.order.remote_stamp != order.remote_stamp {
@@ -203,7 +203,7 @@ impl Fleet {
             self.lookups.keys.sign(key, signing.as_ref());
             slot.order.signing = signing;
             // What waited for a key need not wait for the next attempt.
-            let _gone = slot.handle.tell(BranchMessage::CredentialChanged).await;
+            let _gone = slot.handle.notify(BranchMessage::CredentialChanged).await;
         }
     }
 
@@ -215,7 +215,9 @@ impl Fleet {
     }
 
     async fn retire_branch(&mut self, key: &GitBranchKey) {
-        if let Some(Again::Branch(order)) = self.restarts.forget(&Who::Branch(key.clone())) {
+        if let Some(RestartKind::Branch(order)) =
+            self.restarts.forget(&ActorKey::Branch(key.clone()))
+        {
             self.remove_store(key, &order.uid);
         }
         if let Some(slot) = self.branches.get_mut(key) {
@@ -230,7 +232,7 @@ impl Fleet {
         };
         if !slot.retiring {
             slot.retiring = true;
-            let _gone = slot.handle.tell(BranchMessage::Retire).await;
+            let _gone = slot.handle.notify(BranchMessage::Retire).await;
         }
     }
 
@@ -252,14 +254,14 @@ impl Fleet {
                     }
                 };
                 let id = self.actors.spawn(ended).id();
-                self.who.insert(id, Who::Branch(key.clone()));
+                self.who.insert(id, ActorKey::Branch(key.clone()));
                 self.branches.insert(key, slot);
                 self.publish_directory();
             }
             Err(error) => {
                 tracing::error!(branch = %key, "cannot start the branch writer: {error}");
-                let again = Again::Branch(Box::new(order));
-                self.start_later(Who::Branch(key), again, Duration::ZERO);
+                let again = RestartKind::Branch(Box::new(order));
+                self.start_later(ActorKey::Branch(key), again, Duration::ZERO);
             }
         }
     }
@@ -267,8 +269,8 @@ impl Fleet {
     fn keep_source(&mut self, order: SourceOrder) {
         match self.sources.get(&order.key) {
             None => {
-                let who = Who::Source(order.key.clone());
-                self.start_unless_waiting(&who, Again::Source(Box::new(order)));
+                let who = ActorKey::Source(order.key.clone());
+                self.start_unless_waiting(&who, RestartKind::Source(Box::new(order)));
             }
             Some(slot) if slot.order.stamp == order.stamp => {}
             Some(_) => {
@@ -279,7 +281,7 @@ impl Fleet {
     }
 
     fn drop_source(&mut self, key: &KubeProviderKey) {
-        self.restarts.forget(&Who::Source(key.clone()));
+        self.restarts.forget(&ActorKey::Source(key.clone()));
         if let Some(slot) = self.sources.remove(key) {
             slot.cancel.cancel();
             self.publish_directory();
@@ -301,7 +303,7 @@ impl Fleet {
         };
         let run = source.run(inbox, slot.cancel.clone());
         let id = self.actors.spawn(run).id();
-        self.who.insert(id, Who::Source(key.clone()));
+        self.who.insert(id, ActorKey::Source(key.clone()));
         self.sources.insert(key, slot);
         self.publish_directory();
     }
@@ -329,14 +331,14 @@ impl Fleet {
         if let Some(slot) = self.branches.get(&order.branch) {
             let _gone = slot
                 .handle
-                .tell(BranchMessage::WithdrawTarget(target.clone()))
+                .notify(BranchMessage::WithdrawTarget(target.clone()))
                 .await;
         }
     }
 
     /// Tells branch writers and sources what they have not been told yet. A target is known to its branch
     /// before a watch delivers for it.
-    async fn tell_due(&mut self) {
+    async fn send_due(&mut self) {
         let branches = self.branches.iter().filter(|(_, slot)| !slot.retiring);
         let branches = branches
             .map(|(key, slot)| (key.clone(), slot.incarnation))
@@ -347,13 +349,13 @@ impl Fleet {
             .map(|(key, slot)| (key.clone(), slot.incarnation))
             .collect();
         for due in self.placements.due(&branches, &sources) {
-            if self.tell(&due).await {
+            if self.notify(&due).await {
                 self.placements.done(&due);
             }
         }
     }
 
-    async fn tell(&self, due: &Due) -> bool {
+    async fn notify(&self, due: &Due) -> bool {
         let Some(placement) = self.placements.get(&due.target) else {
             return false;
         };
@@ -363,7 +365,7 @@ impl Fleet {
         };
         if due.configure.is_some() {
             let config = BranchMessage::ConfigureTarget(Box::new(order.config.clone()));
-            if branch.handle.tell(config).await.is_err() {
+            if branch.handle.notify(config).await.is_err() {
                 return false;
             }
         }
@@ -394,8 +396,8 @@ impl Fleet {
             tracing::error!(?who, %error, "an actor broke down");
         }
         match who {
-            Who::Branch(key) => self.branch_ended(key),
-            Who::Source(key) => self.source_ended(key),
+            ActorKey::Branch(key) => self.branch_ended(key),
+            ActorKey::Source(key) => self.source_ended(key),
         }
     }
 
@@ -407,10 +409,13 @@ impl Fleet {
         slot.calls.cancel();
         self.publish_directory();
         if !slot.retiring {
-            let (again, ran) = (Again::Branch(Box::new(slot.order)), slot.started.elapsed());
-            return self.start_later(Who::Branch(key), again, ran);
+            let (again, ran) = (
+                RestartKind::Branch(Box::new(slot.order)),
+                slot.started.elapsed(),
+            );
+            return self.start_later(ActorKey::Branch(key), again, ran);
         }
-        self.restarts.forget(&Who::Branch(key.clone()));
+        self.restarts.forget(&ActorKey::Branch(key.clone()));
         let successor = slot.successor;
         if successor.as_ref().map(|order| &order.uid) != Some(&slot.order.uid) {
             self.remove_store(&key, &slot.order.uid);
@@ -432,18 +437,21 @@ impl Fleet {
         }
         if let Some(slot) = self.sources.remove(&key) {
             self.publish_directory();
-            let (again, ran) = (Again::Source(Box::new(slot.order)), slot.started.elapsed());
-            self.start_later(Who::Source(key), again, ran);
+            let (again, ran) = (
+                RestartKind::Source(Box::new(slot.order)),
+                slot.started.elapsed(),
+            );
+            self.start_later(ActorKey::Source(key), again, ran);
         }
     }
 
-    fn start_later(&mut self, who: Who, what: Again, ran: Duration) {
+    fn start_later(&mut self, who: ActorKey, what: RestartKind, ran: Duration) {
         self.restarts.later(who, what, ran, Instant::now());
     }
 
     /// An actor that broke down is asked for again as soon as the directory no longer lists it; that must not
     /// bring its start forward.
-    fn start_unless_waiting(&mut self, who: &Who, what: Again) {
+    fn start_unless_waiting(&mut self, who: &ActorKey, what: RestartKind) {
         if let Some(what) = self.restarts.replace(who, what) {
             self.start(what);
         }
@@ -455,10 +463,10 @@ impl Fleet {
         }
     }
 
-    fn start(&mut self, what: Again) {
+    fn start(&mut self, what: RestartKind) {
         match what {
-            Again::Branch(order) => self.start_branch(*order),
-            Again::Source(order) => self.start_source(*order),
+            RestartKind::Branch(order) => self.start_branch(*order),
+            RestartKind::Source(order) => self.start_source(*order),
         }
     }
 

@@ -219,7 +219,7 @@ async fn changes_that_go_with_a_branch_are_told_and_their_journal_goes_at_once()
     for has_writer in [false, true] {
         let data = tempfile::tempdir().unwrap();
         let path = leave_a_journal(data.path());
-        let (occurrences, mut told) = mpsc::channel(8);
+        let (occurrences, mut reported) = mpsc::channel(8);
         let settings = Settings {
             occurrences,
             ..settings(data.path(), Duration::from_secs(60))
@@ -245,7 +245,7 @@ async fn changes_that_go_with_a_branch_are_told_and_their_journal_goes_at_once()
             uid,
             count: 1,
         };
-        assert_eq!(told.try_recv().unwrap(), expected);
+        assert_eq!(reported.try_recv().unwrap(), expected);
     }
 }
 
@@ -273,7 +273,7 @@ impl Hanging {
 }
 
 impl Remote for Hanging {
-    fn look(&mut self) -> Result<Advertisement, RemoteError> {
+    fn ls_remote(&mut self) -> Result<Advertisement, RemoteError> {
         Err(self.hang())
     }
 

@@ -91,12 +91,12 @@ pub(crate) enum Content {
         line: u32,
     },
     /// YAML of another kind.
-    Other(Lack),
+    Other(MissingField),
 }
 
 /// What a document lacks to be a Kubernetes object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Lack {
+pub(crate) struct MissingField {
     /// The fields.
     pub(crate) fields: Vec<&'static str>,
     /// Where the first of them would stand.
@@ -152,7 +152,7 @@ pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Conte
             let is_nameless = fields == ["metadata.name"];
             let line = if is_nameless { name_line } else { reading.line };
             let no_text = (is_nameless && is_no_text("name")).then_some("metadata.name");
-            return Content::Other(Lack {
+            return Content::Other(MissingField {
                 fields,
                 line,
                 no_text,
@@ -160,7 +160,7 @@ pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Conte
         }
     };
     if is_no_text("namespace") {
-        return Content::Other(Lack {
+        return Content::Other(MissingField {
             fields: vec!["metadata.namespace"],
             line: line_of(2),
             no_text: Some("metadata.namespace"),
@@ -220,7 +220,7 @@ impl Joining {
         mut namespace: Option<Arc<str>>,
         name: &Arc<str>,
     ) -> (Join, Option<Arc<str>>) {
-        if is_sealed(kind) {
+        if is_ciphertext(kind) {
             return (Join::NoObject, namespace);
         }
         let Some(known) = self.catalog.find(group, kind) else {
@@ -235,7 +235,7 @@ impl Joining {
             }
         }
         // A name that SOPS encrypted is no name: such a document is never touched (SE-9).
-        if is_sealed(name) || namespace.as_deref().is_some_and(is_sealed) {
+        if is_ciphertext(name) || namespace.as_deref().is_some_and(is_ciphertext) {
             return (Join::NoObject, namespace);
         }
         let valid = namespace.as_ref().map(Namespace::shared).transpose();
@@ -259,19 +259,21 @@ pub(crate) fn is_encrypted(value: &Value) -> bool {
 }
 
 /// Says whether SOPS encrypted a text.
-fn is_sealed(text: &str) -> bool {
+fn is_ciphertext(text: &str) -> bool {
     text.starts_with("ENC[")
 }
 
 impl Document {
     /// Says whether nobody can tell which object it is, because SOPS encrypted what says it.
-    pub(crate) fn has_sealed_identity(&self) -> bool {
+    pub(crate) fn has_encrypted_identity(&self) -> bool {
         let Written {
             kind,
             namespace,
             name,
         } = &self.written;
-        is_sealed(kind) || is_sealed(name) || namespace.as_deref().is_some_and(is_sealed)
+        is_ciphertext(kind)
+            || is_ciphertext(name)
+            || namespace.as_deref().is_some_and(is_ciphertext)
     }
 
     /// Returns the object that the document stands for, if it is known.

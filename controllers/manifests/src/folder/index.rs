@@ -11,7 +11,7 @@ use model::{
 use super::builds::{Builds, Made};
 use super::document::{Claim, Document, Join, Joining};
 use super::issue::invalid_rules;
-use super::prepared::{Ahead, Prepared, read_file};
+use super::prepared::{Prepared, PreparedQueue, read_file};
 use super::role::{Part, cannot_be_hidden, is_kustomization};
 use super::scan::ScannedFile;
 use super::texts::Texts;
@@ -59,26 +59,26 @@ pub(crate) struct Shadow {
 }
 
 /// Where a document stands: its file, and its position there.
-pub(super) type Place = (RepoPath, usize);
+pub(super) type DocumentLocation = (RepoPath, usize);
 
 /// The documents that claim one identity.
 #[derive(Debug, Clone)]
 pub(super) enum Claimants {
     /// One, as it should be.
-    One(Place),
+    One(DocumentLocation),
     /// Several, by path and position.
-    Several(BTreeSet<Place>),
+    Several(BTreeSet<DocumentLocation>),
 }
 
 impl Claimants {
-    pub(super) fn first(&self) -> Option<&Place> {
+    pub(super) fn first(&self) -> Option<&DocumentLocation> {
         match self {
             Self::One(place) => Some(place),
             Self::Several(places) => places.first(),
         }
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = &Place> {
+    pub(super) fn all(&self) -> impl Iterator<Item = &DocumentLocation> {
         let (one, several) = match self {
             Self::One(place) => (Some(place), None),
             Self::Several(places) => (None, Some(places)),
@@ -136,7 +136,7 @@ impl Folder {
         pieces: impl IntoIterator<Item = Prepared>,
     ) -> Result<Self, ReadError> {
         let mut folder = Self::new(path);
-        folder.update_prepared(tree, joining, Ahead::new(pieces))?;
+        folder.update_prepared(tree, joining, PreparedQueue::new(pieces))?;
         Ok(folder)
     }
 
@@ -156,14 +156,14 @@ impl Folder {
     /// Returns the content that could not be read; the folder is then as good as new, and the next update reads
     /// everything.
     pub fn update(&mut self, tree: FileTree<'_>, joining: &Joining) -> Result<(), ReadError> {
-        self.update_prepared(tree, joining, Ahead::new([]))
+        self.update_prepared(tree, joining, PreparedQueue::new([]))
     }
 
     fn update_prepared(
         &mut self,
         tree: FileTree<'_>,
         joining: &Joining,
-        mut prepared: Ahead<'_>,
+        mut prepared: PreparedQueue<'_>,
     ) -> Result<(), ReadError> {
         if self.scanned.is_empty() && self.joining != *joining {
             // Before anything is read, so that what is read needs not be joined a second time.
@@ -275,7 +275,7 @@ impl Folder {
         &mut self,
         tree: FileTree<'_>,
         changes: Vec<FileChange>,
-        prepared: &mut Ahead<'_>,
+        prepared: &mut PreparedQueue<'_>,
     ) -> Result<(), ReadError> {
         let is_first = self.scanned.is_empty();
         if is_first {
@@ -464,7 +464,7 @@ impl Folder {
     }
 
     /// Returns the document that a build makes an object of, in the folder or outside of it.
-    pub(super) fn place(&self, made: &Made) -> Option<Place> {
+    pub(super) fn place(&self, made: &Made) -> Option<DocumentLocation> {
         let build = self.builds.all().get(&made.root)?;
         let object = build.render.objects.get(made.at)?;
         let (path, index) = build.render.document(object)?;
@@ -472,7 +472,7 @@ impl Folder {
     }
 
     /// Returns the document at a place, where it is one of the folder.
-    pub(super) fn document(&self, place: &Place) -> Option<&Document> {
+    pub(super) fn document(&self, place: &DocumentLocation) -> Option<&Document> {
         let documents = &self.scanned.get(&place.0)?.documents;
         let at = documents.binary_search_by_key(&place.1, |document| document.index);
         documents.get(at.ok()?)
@@ -501,7 +501,7 @@ impl Folder {
 
     /// Returns the document at a place. Positions count what is in the file, so a file with a gap holds fewer
     /// documents than its last position says (MD-2).
-    pub(super) fn at(&self, place: &Place) -> &Document {
+    pub(super) fn at(&self, place: &DocumentLocation) -> &Document {
         self.document(place)
             .expect("because a place is noted with its document and forgotten with it")
     }

@@ -11,7 +11,9 @@ use super::scan::{Read, ScannedFile, needs_content, scan};
 pub struct Prepared(Vec<(RepoPath, ScannedFile)>);
 
 /// The prepared files that a folder has not come to yet.
-pub(super) struct Ahead<'a>(Peekable<Box<dyn Iterator<Item = (RepoPath, ScannedFile)> + 'a>>);
+pub(super) struct PreparedQueue<'a>(
+    Peekable<Box<dyn Iterator<Item = (RepoPath, ScannedFile)> + 'a>>,
+);
 
 impl Prepared {
     /// Scans some files of a folder. One that cannot be read is left out: it may be one that ignore rules hide.
@@ -25,7 +27,7 @@ impl Prepared {
     }
 }
 
-impl<'a> Ahead<'a> {
+impl<'a> PreparedQueue<'a> {
     pub(super) fn new(pieces: impl IntoIterator<Item = Prepared, IntoIter: 'a>) -> Self {
         let files: Box<dyn Iterator<Item = _>> =
             Box::new(pieces.into_iter().flat_map(|piece| piece.0));

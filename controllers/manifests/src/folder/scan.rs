@@ -2,7 +2,7 @@
 
 use model::{Actor, FileEntry, FolderPath, IssueKind, LARGEST_FILE, Refusal, RepoPath};
 
-use super::document::{Content, Document, Lack, NOTED, classify, is_encrypted};
+use super::document::{Content, Document, MissingField, NOTED, classify, is_encrypted};
 use super::helm::values_files;
 use super::issue::{folder_issue, with_field};
 use super::role::{Part, Role, role};
@@ -200,10 +200,10 @@ impl Scan<'_> {
     }
 
     fn documents(&mut self, readings: Vec<Reading>) {
-        let sealed = readings.iter().any(|reading| is_encrypted(&reading.value));
-        let named_sealed = self.path.file_name().ends_with(".sops.yaml");
+        let encrypted = readings.iter().any(|reading| is_encrypted(&reading.value));
+        let named_encrypted = self.path.file_name().ends_with(".sops.yaml");
         let first = readings.iter().find(|reading| !reading.is_empty);
-        if let (true, false, Some(first)) = (named_sealed, sealed, first) {
+        if let (true, false, Some(first)) = (named_encrypted, encrypted, first) {
             self.issue_of_field(
                 IssueKind::InvalidYaml,
                 first.line,
@@ -256,7 +256,7 @@ impl Scan<'_> {
         }
     }
 
-    fn lacking(&mut self, lack: &Lack, beside: bool) {
+    fn lacking(&mut self, lack: &MissingField, beside: bool) {
         let field = lack.fields.first().copied().unwrap_or_default();
         let problem = match lack.no_text {
             Some(field) => {

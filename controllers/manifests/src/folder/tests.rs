@@ -313,9 +313,9 @@ fn ix_10_ns_4_documents_without_an_object_are_accepted_and_belong_to_none() {
 
 #[test]
 fn se_9_a_document_whose_identity_is_encrypted_belongs_to_no_object() {
-    let sealed = config_map("\"ENC[AES256_GCM,data:aa]\"")
+    let encrypted = config_map("\"ENC[AES256_GCM,data:aa]\"")
         .replace("namespace: a\n", "namespace: a\nsops: {mac: m}\n");
-    let folder = read(&[("live/a.sops.yaml", regular(&sealed))]);
+    let folder = read(&[("live/a.sops.yaml", regular(&encrypted))]);
     let document = document(&folder, "live/a.sops.yaml");
     assert_eq!(document.join, Join::NoObject);
     assert!(document.encrypted);

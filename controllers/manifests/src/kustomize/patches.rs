@@ -199,7 +199,7 @@ fn apply(
 }
 
 /// A place of an object that changes together with others.
-struct Tied {
+struct LinkedField {
     way: Way,
     /// What supplied each mapping and list on the way. A merge keeps that, also of a list element that it moves, so that
     /// it tells whether what stands there later is still the same.
@@ -208,7 +208,7 @@ struct Tied {
 }
 
 /// Returns the places of an object that change together.
-fn tied(object: &mut Object) -> Vec<Tied> {
+fn tied(object: &mut Object) -> Vec<LinkedField> {
     let mut ways: Vec<Way> = object.ties.iter().flatten().cloned().collect();
     ways.sort();
     let places = ways.into_iter().filter_map(|way| {
@@ -222,7 +222,7 @@ fn tied(object: &mut Object) -> Vec<Tied> {
             };
         }
         let node = node.clone();
-        Some(Tied {
+        Some(LinkedField {
             way,
             suppliers,
             node,
@@ -231,7 +231,7 @@ fn tied(object: &mut Object) -> Vec<Tied> {
     places.collect()
 }
 
-impl Tied {
+impl LinkedField {
     /// Returns the way to the place in the merged object, unless the patch put something else there.
     fn moved(&self, merged: &Node) -> Option<Way> {
         let mut node = merged;
@@ -255,7 +255,7 @@ impl Tied {
 }
 
 /// Lets what is tied together follow the last change.
-fn restore(object: &mut Object, before: Vec<Tied>) {
+fn restore(object: &mut Object, before: Vec<LinkedField>) {
     for tie in &mut object.ties {
         let moved = |way: &Way| {
             let place = before.iter().find(|place| place.way == *way)?;

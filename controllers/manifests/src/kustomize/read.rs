@@ -56,7 +56,7 @@ pub(crate) fn manifests(
         reader.anchors.clear();
         reader.rewrites = is_rewritten(&document, is_alone);
         let line = reader.line(document.root.start);
-        let node = reader.value(document.root, Place::Object)?;
+        let node = reader.value(document.root, ValuePosition::Object)?;
         found.push_back((offset(index), line, node));
     }
     Ok(Manifests {
@@ -83,7 +83,7 @@ fn is_rewritten(document: &Document, is_alone: bool) -> bool {
 
 /// Where in an object a value stands, as far as it is read otherwise there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum ValuePosition {
     /// It is an object.
     Object,
     /// It is the items of a list of objects.
@@ -95,7 +95,7 @@ enum Place {
     Elsewhere,
 }
 
-impl Place {
+impl ValuePosition {
     fn below(self, key: &str, is_list: bool) -> Self {
         match (self, key) {
             (Self::Object, "metadata") => Self::Metadata,
@@ -170,7 +170,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn value(&mut self, node: yaml::Node, place: Place) -> Result<Node, Unreadable> {
+    fn value(&mut self, node: yaml::Node, place: ValuePosition) -> Result<Node, Unreadable> {
         let at = node.start;
         let supplier = self.supplier(at);
         let anchor = node.anchor;
@@ -190,8 +190,8 @@ impl Reader<'_> {
             Kind::Sequence { items, flow } => {
                 self.open += usize::from(flow);
                 let place = match place {
-                    Place::Items => Place::Object,
-                    _ => Place::Elsewhere,
+                    ValuePosition::Items => ValuePosition::Object,
+                    _ => ValuePosition::Elsewhere,
                 };
                 let items = items.into_iter().map(|item| self.value(item, place));
                 let items = items.collect::<Result<_, _>>()?;
@@ -229,7 +229,7 @@ impl Reader<'_> {
         style: Style,
         text: String,
         tag: Tag,
-        place: Place,
+        place: ValuePosition,
         at: usize,
     ) -> Result<Content, Unreadable> {
         if style.is_block() && text.starts_with('\t') {
@@ -241,7 +241,7 @@ impl Reader<'_> {
         let plain = style == Style::Plain && tag == Tag::None;
         let is_null = plain && resolve(&text) == Meaning::Value(Value::Null);
         let stays_null = is_null && (self.purpose == Purpose::Patches || text.is_empty());
-        if place == Place::Annotation && !stays_null && !self.rewrites {
+        if place == ValuePosition::Annotation && !stays_null && !self.rewrites {
             return Ok(Content::Scalar(Value::String(text)));
         }
         let meaning = match tag {
@@ -270,7 +270,11 @@ impl Reader<'_> {
         }
     }
 
-    fn mapping(&mut self, entries: Vec<Entry>, place: Place) -> Result<Content, Unreadable> {
+    fn mapping(
+        &mut self,
+        entries: Vec<Entry>,
+        place: ValuePosition,
+    ) -> Result<Content, Unreadable> {
         let text_of = |entry: &Entry| match &entry.value.kind {
             Kind::Scalar { text, .. } if entry.name() == "kind" => Some(text.ends_with("List")),
             _ => None,
@@ -342,8 +346,8 @@ impl Reader<'_> {
 }
 
 /// Makes a value what it is where it stands: the value of an annotation is a text.
-fn in_place(mut node: Node, place: Place) -> Node {
-    if place == Place::Annotation {
+fn in_place(mut node: Node, place: ValuePosition) -> Node {
+    if place == ValuePosition::Annotation {
         let text = match &node.content {
             Content::Scalar(Value::Null | Value::String(_)) => return node,
             Content::Scalar(value) => value.to_string(),

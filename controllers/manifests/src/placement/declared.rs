@@ -104,7 +104,7 @@ impl Reading<'_> {
         let type_key = type_key?;
         self.routed.insert(type_key.type_id().clone());
         let template = template?;
-        if self.sensitivity.is_sensitive(type_key.type_id()) && !template.tells_objects_apart() {
+        if self.sensitivity.is_sensitive(type_key.type_id()) && !template.distinguishes_objects() {
             let message = format!(
                 "{} is sensitive, and {template:?} can give one file to several objects; write a path with both {{namespace}} and {{name}}",
                 type_key.type_id()
@@ -117,7 +117,7 @@ impl Reading<'_> {
     fn default(&mut self, text: &str) -> Option<Template> {
         let field = "spec.placement.default";
         let template = self.template(field, text)?;
-        if !template.tells_types_apart() {
+        if !template.distinguishes_types() {
             for id in self.sensitivity.types() {
                 if self.routed.contains(&id) {
                     continue;

@@ -8,7 +8,7 @@ use super::unplaced::Unplaced;
 
 /// What stands at a path before the batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
+pub enum Occupant {
     /// Nothing.
     Nothing,
     /// A file of plain documents.
@@ -32,13 +32,13 @@ pub struct Admission {
 }
 
 /// The new documents that want each path; the value says whether the object is sensitive.
-pub type Newcomers = BTreeMap<RepoPath, BTreeMap<ResourceId, bool>>;
+pub type NewDocuments = BTreeMap<RepoPath, BTreeMap<ResourceId, bool>>;
 
 /// Decides about all new documents of a batch. Besides what [`admit`] says about each path, a path is refused
 /// where one above it becomes a file in the same batch.
 pub fn admit_all(
-    newcomers: &Newcomers,
-    standing: impl Fn(&RepoPath) -> Standing,
+    newcomers: &NewDocuments,
+    standing: impl Fn(&RepoPath) -> Occupant,
 ) -> BTreeMap<RepoPath, Admission> {
     let mut admissions: BTreeMap<RepoPath, Admission> = BTreeMap::new();
     // A path sorts behind every path above it.
@@ -50,7 +50,7 @@ pub fn admit_all(
             .filter_map(|folder| admissions.get(folder.as_repo_path()?))
             .any(|admission| !admission.admitted.is_empty());
         let standing = if is_below_a_file {
-            Standing::Blocked("a part of it becomes a file")
+            Occupant::Blocked("a part of it becomes a file")
         } else {
             standing(path)
         };
@@ -63,7 +63,7 @@ pub fn admit_all(
 /// order is that of the identities, so that the order of arrival changes nothing (PL-15).
 pub fn admit(
     path: &RepoPath,
-    standing: Standing,
+    standing: Occupant,
     newcomers: &BTreeMap<ResourceId, bool>,
 ) -> Admission {
     let mut admission = Admission::default();
@@ -85,28 +85,28 @@ pub fn admit(
 
 fn obstacle(
     path: &RepoPath,
-    standing: Standing,
+    standing: Occupant,
     first: Option<bool>,
     sensitive: bool,
 ) -> Option<Unplaced> {
     let path = path.clone();
     match (standing, first, sensitive) {
-        (Standing::Blocked(problem), _, _) => Some(Unplaced::InvalidPath {
+        (Occupant::Blocked(problem), _, _) => Some(Unplaced::InvalidPath {
             path: path.to_string(),
             problem: problem.to_owned(),
             field: None,
         }),
-        (Standing::Plain { .. } | Standing::Encrypted, _, true)
-        | (Standing::Nothing, Some(true), true) => Some(Unplaced::SensitiveAppend { path }),
-        (Standing::Encrypted, _, false) => Some(Unplaced::PlaintextOntoEncrypted { path }),
-        (Standing::Plain { appendable: false }, _, false) => {
+        (Occupant::Plain { .. } | Occupant::Encrypted, _, true)
+        | (Occupant::Nothing, Some(true), true) => Some(Unplaced::SensitiveAppend { path }),
+        (Occupant::Encrypted, _, false) => Some(Unplaced::PlaintextOntoEncrypted { path }),
+        (Occupant::Plain { appendable: false }, _, false) => {
             Some(Unplaced::MultiDocumentTarget { path })
         }
-        (Standing::Nothing, Some(true), false) | (Standing::Nothing, Some(false), true) => {
+        (Occupant::Nothing, Some(true), false) | (Occupant::Nothing, Some(false), true) => {
             Some(Unplaced::MixedSensitivityNewFile { path })
         }
-        (Standing::Nothing, None, _)
-        | (Standing::Nothing, Some(false), false)
-        | (Standing::Plain { appendable: true }, _, false) => None,
+        (Occupant::Nothing, None, _)
+        | (Occupant::Nothing, Some(false), false)
+        | (Occupant::Plain { appendable: true }, _, false) => None,
     }
 }

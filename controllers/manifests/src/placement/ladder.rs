@@ -48,12 +48,12 @@ impl Placement {
         let key = TypeKey::of(subject.served);
         if let Some(template) = self.template_of(&key) {
             let field = format!("spec.placement.byType[{key}]");
-            let apart = template.tells_objects_apart();
+            let apart = template.distinguishes_objects();
             return declared(template, apart, subject, site.folder, &field)
                 .map(|path| placed(path, PlacementSource::ByType, Some(template)));
         }
         if let Some(template) = self.default_template() {
-            let apart = template.tells_types_apart();
+            let apart = template.distinguishes_types();
             return declared(
                 template,
                 apart,
@@ -94,7 +94,7 @@ fn declared(
         });
     }
     let path = checked(folder, &template.render(subject), Some(field))?;
-    if !subject.served.sensitive && template.names_sealed_files() {
+    if !subject.served.sensitive && template.names_encrypted_files() {
         return Err(Unplaced::PlaintextOntoEncrypted { path });
     }
     Ok(path)

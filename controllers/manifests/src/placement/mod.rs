@@ -27,7 +27,7 @@ mod unplaced;
 mod variable;
 
 pub use declared::{Placement, Problem};
-pub use guards::{Admission, Newcomers, Standing, admit, admit_all};
+pub use guards::{Admission, NewDocuments, Occupant, admit, admit_all};
 pub use ladder::{Placed, RenderRoot, Site};
 pub use parse::TemplateError;
 pub use template::{Subject, Template};

@@ -117,7 +117,7 @@ pub(super) fn segments(text: &str) -> Result<Vec<Vec<Piece>>, Vec<TemplateError>
         errors: Vec::new(),
     };
     reader.read(text);
-    reader.judge(text);
+    reader.validate(text);
     if reader.errors.is_empty() {
         Ok(reader.segments)
     } else {
@@ -176,7 +176,7 @@ impl Reader {
         }
     }
 
-    fn judge(&mut self, text: &str) {
+    fn validate(&mut self, text: &str) {
         let mut found = Vec::new();
         if text.starts_with('/') {
             found.push(TemplateError::Absolute);
@@ -186,15 +186,15 @@ impl Reader {
             let inner = index > 0 && index + 1 < count;
             match segment.as_slice() {
                 [] if inner => found.push(TemplateError::EmptyPart),
-                pieces => found.extend(literal_fault(pieces)),
+                pieces => found.extend(literal_error(pieces)),
             }
         }
-        found.extend(self.file_fault());
+        found.extend(self.file_error());
         self.errors.append(&mut found);
     }
 
     /// Finds what is wrong with the name of the file.
-    fn file_fault(&self) -> Option<TemplateError> {
+    fn file_error(&self) -> Option<TemplateError> {
         let segment = self.segments.last().map(Vec::as_slice);
         let name = match segment {
             Some([Piece::Literal(name)]) => name.as_str(),
@@ -218,7 +218,7 @@ impl Reader {
 }
 
 /// Finds what is wrong with the text of a segment that stands for itself.
-fn literal_fault(pieces: &[Piece]) -> Option<TemplateError> {
+fn literal_error(pieces: &[Piece]) -> Option<TemplateError> {
     let illegal = |part: &str| {
         let rule = RepoPath::new(part).err()?.rule;
         let part = part.to_owned();

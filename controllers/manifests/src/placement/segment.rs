@@ -15,7 +15,7 @@ const RESERVED: [&str; 4] = [
 ];
 
 /// The ends of the names of encrypted files.
-const SEALED: [&str; 2] = [".sops.yaml", ".sops.yml"];
+const ENCRYPTED: [&str; 2] = [".sops.yaml", ".sops.yml"];
 
 /// The longest name that common file systems hold, in bytes.
 pub(crate) const MAX_BYTES: usize = 255;
@@ -48,7 +48,7 @@ pub(crate) fn file_name(text: &str, sensitive: bool) -> String {
     if is_reserved(&out) {
         return escape_first(&out);
     }
-    let dot = SEALED
+    let dot = ENCRYPTED
         .iter()
         .filter(|_| !sensitive)
         .find_map(|end| has_end(&out, end).then(|| out.len() - end.len()));
@@ -66,8 +66,8 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 }
 
 /// Says whether a file of this name is expected to be encrypted.
-pub(crate) fn is_sealed_name(name: &str) -> bool {
-    SEALED.iter().any(|end| has_end(name, end))
+pub(crate) fn is_encrypted_name(name: &str) -> bool {
+    ENCRYPTED.iter().any(|end| has_end(name, end))
 }
 
 /// Compares in any letter case, because some file systems do.

@@ -87,34 +87,34 @@ impl Template {
             .iter()
             .map(|part| segment::folder_name(part))
             .collect();
-        let sealed = subject.served.sensitive || self.names_sealed_files();
-        parts.extend(file.map(|file| segment::file_name(&file, sealed)));
+        let encrypted = subject.served.sensitive || self.names_encrypted_files();
+        parts.extend(file.map(|file| segment::file_name(&file, encrypted)));
         parts
     }
 
     /// Says whether the template's own text gives every file the name of an encrypted one.
-    pub(super) fn names_sealed_files(&self) -> bool {
+    pub(super) fn names_encrypted_files(&self) -> bool {
         match self.segments.last().and_then(|segment| segment.last()) {
-            Some(Piece::Literal(end)) => segment::is_sealed_name(end),
+            Some(Piece::Literal(end)) => segment::is_encrypted_name(end),
             Some(Piece::Variable(_)) | None => false,
         }
     }
 
     /// Says whether two objects of one type never meet on a path. A label is no identity (PL-14).
-    pub(super) fn tells_objects_apart(&self) -> bool {
+    pub(super) fn distinguishes_objects(&self) -> bool {
         self.has(|variable| *variable == Variable::Name)
             && self.has(|variable| matches!(variable, Variable::Namespace { .. }))
     }
 
     /// Says whether two objects of any types never meet on a path.
-    pub(super) fn tells_types_apart(&self) -> bool {
+    pub(super) fn distinguishes_types(&self) -> bool {
         let resource = |variable: &Variable| {
             matches!(
                 variable,
                 Variable::Resource | Variable::Kind | Variable::KindLower
             )
         };
-        self.tells_objects_apart()
+        self.distinguishes_objects()
             && self.has(resource)
             && self.has(|variable| matches!(variable, Variable::Group | Variable::ApiVersion))
     }

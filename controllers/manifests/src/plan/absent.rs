@@ -12,10 +12,10 @@ use super::planner::Planner;
 use super::refuse;
 use super::structure::Written;
 use crate::folder::AcceptedFolder;
-use crate::kustomize::change::{ObjectKey, Wish};
+use crate::kustomize::change::{DesiredChange, ObjectKey};
 use crate::kustomize::overlay::Overlay;
 use crate::kustomize::remove::{
-    Going, Removed, generated, inherited, orphans, restore, without_orphans,
+    Removed, RemovedObject, generated, inherited, orphans, restore, without_orphans,
 };
 use crate::kustomize::{Render, Rendered};
 use crate::yaml;
@@ -112,16 +112,16 @@ impl Planner<'_, '_> {
         if yaml::same(&held, &value) {
             return Ok(None);
         }
-        let wish = Wish {
+        let wish = DesiredChange {
             object: key(id, rendered),
             wanted: value,
             names_namespace: None,
         };
-        let wishes = self.build_wishes.entry(root.clone()).or_default();
-        wishes.insert(id.clone(), wish);
+        let desired_changes = self.build_changes.entry(root.clone()).or_default();
+        desired_changes.insert(id.clone(), wish);
         let tried = self.try_changes(&BTreeSet::from([id.clone()]))?;
-        if let Some(wishes) = self.build_wishes.get_mut(root) {
-            wishes.remove(id);
+        if let Some(desired_changes) = self.build_changes.get_mut(root) {
+            desired_changes.remove(id);
         }
         match tried {
             Ok(tried) => {
@@ -205,7 +205,7 @@ impl Planner<'_, '_> {
                 continue;
             };
             let writable = &self.policy.folder;
-            let going: Vec<Going<'_>> = gone
+            let going: Vec<RemovedObject<'_>> = gone
                 .iter()
                 .filter_map(|id| find(folder, &render, id))
                 .map(|object| {
@@ -213,8 +213,8 @@ impl Planner<'_, '_> {
                         .source(object)
                         .is_some_and(|it| writable.contains(it));
                     match is_own {
-                        true => Going::Source(object),
-                        false => Going::Patched(object),
+                        true => RemovedObject::Source(object),
+                        false => RemovedObject::Patched(object),
                     }
                 })
                 .collect();

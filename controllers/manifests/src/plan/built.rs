@@ -16,7 +16,7 @@ use super::refuse;
 use super::wanted::{scaled, wanted, without_namespace};
 use crate::fidelity::divergences;
 use crate::folder::Made;
-use crate::kustomize::change::{ObjectKey, Wish, change_render};
+use crate::kustomize::change::{DesiredChange, ObjectKey, change_render};
 use crate::kustomize::overlay::Overlay;
 use crate::kustomize::supplier::supplier;
 use crate::kustomize::{BuildError, Render, Rendered};
@@ -26,7 +26,7 @@ use crate::yaml::{self, FieldPath};
 pub(super) type Changes = BTreeMap<RepoPath, Option<Vec<u8>>>;
 
 /// What builds shall make of objects, by the folder of the kustomization.
-pub(super) type BuildWishes = BTreeMap<FolderPath, BTreeMap<ResourceId, Wish>>;
+pub(super) type BuildChanges = BTreeMap<FolderPath, BTreeMap<ResourceId, DesiredChange>>;
 
 /// Changes of inputs that do what they shall.
 pub(super) struct Tried {
@@ -44,7 +44,7 @@ impl Planner<'_, '_> {
         object: &DesiredObject,
     ) -> Result<Decision, ReadError> {
         let folder = self.folder;
-        let mut wishes = Vec::new();
+        let mut desired_changes = Vec::new();
         for made in folder.made(id) {
             let Some((render, rendered)) = folder.object(made) else {
                 continue;
@@ -69,20 +69,24 @@ impl Planner<'_, '_> {
                 let refusal = refuse::other_version_at(id, at, written, object);
                 return Ok(Decision::refused(refusal));
             }
-            let wish = Wish {
+            let wish = DesiredChange {
                 object: key(id, rendered),
                 wanted: value,
                 names_namespace: self.policy.serialize_namespace,
             };
-            wishes.push((made.root.clone(), wish));
+            desired_changes.push((made.root.clone(), wish));
         }
-        let Some(first) = folder.made(id).first().filter(|_| !wishes.is_empty()) else {
+        let Some(first) = folder
+            .made(id)
+            .first()
+            .filter(|_| !desired_changes.is_empty())
+        else {
             return Ok(Decision::NoChange);
         };
         let path = self.path_of(id, first);
-        for (root, wish) in wishes {
-            let wishes = self.build_wishes.entry(root).or_default();
-            wishes.insert(id.clone(), wish);
+        for (root, wish) in desired_changes {
+            let desired_changes = self.build_changes.entry(root).or_default();
+            desired_changes.insert(id.clone(), wish);
         }
         Ok(Decision::Edited { path })
     }
@@ -143,7 +147,7 @@ impl Planner<'_, '_> {
     /// only land together do, and the others one by one (RV-8).
     pub(super) fn change_builds(&mut self) -> Result<(), ReadError> {
         let ids: BTreeSet<ResourceId> = self
-            .build_wishes
+            .build_changes
             .values()
             .flat_map(BTreeMap::keys)
             .cloned()
@@ -214,9 +218,9 @@ impl Planner<'_, '_> {
             refused: BTreeMap::new(),
             renders: BTreeMap::new(),
         };
-        let all = std::mem::take(&mut self.build_wishes);
+        let all = std::mem::take(&mut self.build_changes);
         let result = self.try_each(&all, ids, &mut tried);
-        self.build_wishes = all;
+        self.build_changes = all;
         if let Err(refusal) = result? {
             return Ok(Err(refusal));
         }
@@ -245,12 +249,12 @@ impl Planner<'_, '_> {
     /// Changes one build after the other, each on what the ones before have changed.
     fn try_each(
         &mut self,
-        wishes: &BuildWishes,
+        desired_changes: &BuildChanges,
         ids: &BTreeSet<ResourceId>,
         tried: &mut Tried,
     ) -> Result<Result<(), Box<Refusal>>, ReadError> {
-        for (root, wishes) in wishes {
-            let wanted: BTreeMap<&ObjectKey, &ResourceId> = wishes
+        for (root, desired_changes) in desired_changes {
+            let wanted: BTreeMap<&ObjectKey, &ResourceId> = desired_changes
                 .iter()
                 .filter(|(id, _)| ids.contains(id))
                 .map(|(id, wish)| (&wish.object, id))
@@ -263,7 +267,7 @@ impl Planner<'_, '_> {
                     &self.kustomization_of(root),
                 ))));
             };
-            let wishes: Vec<Wish> = wishes
+            let desired_changes: Vec<DesiredChange> = desired_changes
                 .iter()
                 .filter(|(id, _)| ids.contains(id))
                 .map(|(_, wish)| wish.clone())
@@ -271,7 +275,7 @@ impl Planner<'_, '_> {
             let overlay = Overlay::new(self.tree, &tried.changed);
             let of = (root, &*render);
             let writable = &self.policy.folder;
-            let changed = change_render(overlay.tree(), of, writable, &wishes, self.cache);
+            let changed = change_render(overlay.tree(), of, writable, &desired_changes, self.cache);
             let changed = match changed {
                 Ok(changed) => changed,
                 Err(BuildError::Refused(issues)) => {
@@ -326,8 +330,13 @@ impl Planner<'_, '_> {
                 }
             }
         }
-        let asked = |wishes: &BTreeMap<ResourceId, Wish>| wishes.keys().any(|id| ids.contains(id));
-        let moved = self.build_wishes.iter().filter(|(_, wishes)| asked(wishes));
+        let asked = |desired_changes: &BTreeMap<ResourceId, DesiredChange>| {
+            desired_changes.keys().any(|id| ids.contains(id))
+        };
+        let moved = self
+            .build_changes
+            .iter()
+            .filter(|(_, desired_changes)| asked(desired_changes));
         let moved: Vec<FolderPath> = moved.map(|(root, _)| root.clone()).collect();
         self.readers_agree(&moved, &tried.changed)
     }
@@ -358,13 +367,13 @@ impl Planner<'_, '_> {
         if !same_objects {
             return Ok(Some(refuse::fan_in(&kustomization)));
         }
-        let wishes = self.build_wishes.get(root);
+        let desired_changes = self.build_changes.get(root);
         for (one, other) in pairs {
             if one.node.says_as(&other.node) {
                 continue;
             }
             let id = folder.identify(other).filter(|id| ids.contains(id));
-            let wish = id.and_then(|id| wishes?.get(&id));
+            let wish = id.and_then(|id| desired_changes?.get(&id));
             if !wish.is_some_and(|wish| is_as_wanted(other, &wish.wanted)) {
                 return Ok(Some(refuse::fan_in(&kustomization)));
             }

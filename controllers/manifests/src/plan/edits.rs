@@ -172,7 +172,7 @@ fn remove(
         work.removals.retain(|index, gone| {
             let document = &documents[*index];
             for id in gone.iter().filter(|_| document.encrypted) {
-                refused.insert(id.clone(), refuse::shared_seal(id, document));
+                refused.insert(id.clone(), refuse::shared_encrypted_file(id, document));
             }
             !document.encrypted
         });

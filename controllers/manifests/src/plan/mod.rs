@@ -2,10 +2,10 @@
 //!
 //! [`plan`] reads the folder, has it judged, matches each wish to one document, one build or one new place, edits
 //! texts in memory, checks the result by reading and building it again, and answers with the files that change. It
-//! encrypts through `sealing` only.
+//! encrypts through `sops` only.
 //!
-//! Reading order: [`Intent`] and [`Outcome`] are the two ends, [`Policy`] is the frame; `wishes` makes one wish of
-//! all that the intents say about an object, `planner` turns wishes into work on files, with `sealed` and `erased` (what is
+//! Reading order: [`Intent`] and [`Outcome`] are the two ends, [`Policy`] is the frame; `desired_changes` makes one wish of
+//! all that the intents say about an object, `planner` turns wishes into work on files, with `encrypted` and `erased` (what is
 //! sensitive), `place` (new documents), `built` (objects that builds make) and `absent` (those without a document);
 //! `wanted` says what a document should hold (with `defaults`, `dependent` and `equivalent`, which `settle` walks
 //! with), `edits` makes the text, `check` reads it once more, `structure` lists what comes and goes and builds again,
@@ -19,7 +19,10 @@ mod check;
 mod compare;
 pub mod defaults;
 mod dependent;
+mod desired_changes;
 mod edits;
+mod encrypt;
+mod encrypted;
 mod equivalent;
 mod erased;
 mod explain;
@@ -30,8 +33,6 @@ mod planner;
 mod policy;
 mod readers;
 mod refuse;
-mod seal;
-mod sealed;
 mod sensitive;
 mod settle;
 mod structure;
@@ -40,32 +41,32 @@ mod tests;
 mod texts;
 mod versions;
 mod wanted;
-mod wishes;
 
 use model::{FileTree, ReadError, Refusal, ResourceId};
 
 use crate::folder::{Folder, Joining};
-use explain::Ground;
+use desired_changes::DesiredChanges;
+use explain::PlanContext;
 use planner::Planner;
-use wishes::Wishes;
 
 pub use defaults::Defaults;
+pub use encrypt::{Encryption, EncryptionContext};
 pub use explain::{
-    Change, Difference, Explanation, Explanations, Fix, Supplier, SupplierKind, Told,
+    Change, Difference, Explanation, Explanations, Fix, ShownValue, Supplier, SupplierKind,
 };
 pub use intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
 pub use outcome::{
-    Counts, Decision, FileContent, FileEdit, FolderFacts, FolderVerdict, Listing, ObjectDecision,
-    Outcome, PlacementSource, Retained, RetainedReason, Scaled, SealReason, SealedObject,
+    Counts, Decision, EncryptReason, EncryptedObject, FileContent, FileEdit, FolderFacts,
+    FolderVerdict, Listing, ObjectDecision, Outcome, PlacementSource, Retained, RetainedReason,
+    Scaled,
 };
 pub use policy::{Applier, Mode, Policy, PruneMode};
-pub use seal::{Encryption, Sealing};
 pub use versions::in_other_versions;
 
 /// Plans a batch of intents on the files of one commit. `folder` is what is known of the policy's folder from an
 /// earlier commit, or [`Folder::new`]; it is brought to this commit, and only what differs is read. Outside
 /// of the policy's folder only what is needed is looked at: configurations of SOPS above it, what its kustomizations
-/// read, and the kustomizations that read it. Without `sealing` every sensitive object is refused.
+/// read, and the kustomizations that read it. Without `sops` every sensitive object is refused.
 ///
 /// # Errors
 /// Returns the content that could not be read; nothing is planned then (PI-8).
@@ -75,59 +76,62 @@ pub fn plan(
     intents: &[Intent],
     policy: &Policy,
     mode: Mode,
-    sealing: Option<Sealing<'_>>,
+    encryption_context: Option<EncryptionContext<'_>>,
 ) -> Result<Outcome, ReadError> {
     if *folder.path() != policy.folder {
         *folder = Folder::new(policy.folder.clone());
     }
-    let mut wishes = match mode {
-        Mode::Inspect => Wishes::new(),
-        Mode::Apply | Mode::Preview | Mode::Explain => wishes::named(intents),
+    let mut desired_changes = match mode {
+        Mode::Inspect => DesiredChanges::new(),
+        Mode::Apply | Mode::Preview | Mode::Explain => desired_changes::named(intents),
     };
-    let mut namespaces = wishes::source_namespaces(&wishes, intents);
+    let mut namespaces = desired_changes::source_namespaces(&desired_changes, intents);
     namespaces.extend(policy.source_namespaces.iter().cloned());
     let bare = policy.serialize_namespace == Some(false);
     let is_mixed = bare && (namespaces.len() > 1 || namespaces.contains(&None));
     let single = namespaces.iter().next().cloned().flatten();
     let joining = Joining {
-        catalog: wishes::complete_catalog(&policy.catalog, &wishes),
+        catalog: desired_changes::complete_catalog(&policy.catalog, &desired_changes),
         namespace: single.filter(|_| bare && !is_mixed),
     };
     folder.update(tree, &joining)?;
     let mut cache = folder.take_cache();
-    let can_seal = sealing.is_some();
+    let can_encrypt = encryption_context.is_some();
     let is_planned = mode != Mode::Inspect;
     let mut outcome = match folder.accept() {
-        Err(issues) => refused(issues, &wishes),
+        Err(issues) => refused(issues, &desired_changes),
         Ok(folder) if is_planned && is_mixed => Outcome {
             folder: FolderVerdict::Accepted(folder.facts().clone()),
-            decisions: decide_all(&wishes, |id| refuse::several_namespaces(id, &namespaces)),
+            decisions: decide_all(&desired_changes, |id| {
+                refuse::several_namespaces(id, &namespaces)
+            }),
             ..Outcome::nothing()
         },
         Ok(folder) => {
             if is_planned {
-                wishes::add_swept(&mut wishes, intents, folder);
+                desired_changes::add_swept(&mut desired_changes, intents, folder);
             }
-            Planner::new(tree, folder, policy, sealing, &mut cache).plan(&wishes)?
+            Planner::new(tree, folder, policy, encryption_context, &mut cache)
+                .plan(&desired_changes)?
         }
     };
     folder.give_cache(cache);
     outcome.layout = folder.layout();
     if mode == Mode::Explain {
-        let ground = Ground {
+        let ground = PlanContext {
             tree,
             folder,
             policy,
-            can_seal,
+            can_encrypt,
         };
-        outcome.explanations = explain::explain(&outcome, &wishes, ground)?;
+        outcome.explanations = explain::explain(&outcome, &desired_changes, ground)?;
     }
     Ok(outcome)
 }
 
 /// Answers for a folder that is not accepted: its issues, and a refusal for each object (D51).
-fn refused(issues: Vec<Refusal>, wishes: &Wishes) -> Outcome {
-    let decisions = decide_all(wishes, |id| refuse::folder(id, &issues));
+fn refused(issues: Vec<Refusal>, desired_changes: &DesiredChanges) -> Outcome {
+    let decisions = decide_all(desired_changes, |id| refuse::folder(id, &issues));
     Outcome {
         folder: FolderVerdict::Refused(issues),
         decisions,
@@ -135,8 +139,11 @@ fn refused(issues: Vec<Refusal>, wishes: &Wishes) -> Outcome {
     }
 }
 
-fn decide_all(wishes: &Wishes, refuse: impl Fn(&ResourceId) -> Refusal) -> Vec<ObjectDecision> {
-    wishes
+fn decide_all(
+    desired_changes: &DesiredChanges,
+    refuse: impl Fn(&ResourceId) -> Refusal,
+) -> Vec<ObjectDecision> {
+    desired_changes
         .keys()
         .map(|id| ObjectDecision {
             id: id.clone(),

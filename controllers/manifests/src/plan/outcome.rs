@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use model::{ApplierOwner, FileTree, IssueKind, Layout, ReadError, Refusal, RepoPath, ResourceId};
-use sealing::SealedBytes;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use sops::EncryptedBytes;
 
 use crate::folder::{Document, Join};
 use crate::kustomize::FILE_NAMES;
@@ -29,14 +29,14 @@ pub struct Outcome {
     /// The documents that a removal left where they are.
     pub retained: Vec<Retained>,
     /// The documents that are encrypted, and why (D22c).
-    pub sealed: Vec<SealedObject>,
+    pub encrypted: Vec<EncryptedObject>,
     /// The fields that a controller has taken over, so that the documents keep theirs.
     pub scaled: Vec<Scaled>,
     /// What the refusals leave out, where that was asked for.
     pub explanations: Explanations,
     /// Whether the folder was accepted and nothing builds it or reads it from outside: then an edit of a document
     /// follows from its file, the object and the defaults alone.
-    pub stands_alone: bool,
+    pub is_plain_folder: bool,
 }
 
 /// The judgement of the acceptance gate.
@@ -60,7 +60,7 @@ pub struct FolderFacts {
     /// Documents of a namespaced kind without a namespace; they belong to no object and are never touched.
     pub without_namespace: usize,
     /// Documents whose kind, name or namespace is encrypted; they belong to no object and are never touched.
-    pub sealed_identities: usize,
+    pub encrypted_identities: usize,
     /// Encrypted documents.
     pub encrypted: usize,
 }
@@ -82,7 +82,7 @@ pub enum FileContent {
     /// These bytes, readable by anybody who can read the repository.
     Plain(Vec<u8>),
     /// These bytes of a sensitive document, encrypted.
-    Sealed(SealedBytes),
+    Encrypted(EncryptedBytes),
     /// The file is gone.
     Removed,
 }
@@ -213,17 +213,17 @@ pub enum RetainedReason {
 
 /// A document that is encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct SealedObject {
+pub struct EncryptedObject {
     /// The object.
     pub id: ResourceId,
     /// Why it is encrypted now.
-    pub reason: SealReason,
+    pub reason: EncryptReason,
 }
 
 /// Why a document is encrypted; the text is the label that encryptions are counted by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum SealReason {
+pub enum EncryptReason {
     /// The object has no document yet.
     New,
     /// The object is another one than its document holds.
@@ -234,7 +234,7 @@ pub enum SealReason {
     Replaced,
 }
 
-impl SealReason {
+impl EncryptReason {
     /// Returns the text that metrics use.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -282,7 +282,7 @@ pub struct Counts {
     /// Objects that are not written.
     pub refused: usize,
     /// Documents that are encrypted; they are counted above as well.
-    pub sealed: usize,
+    pub encrypted: usize,
     /// Objects with a field that an autoscaler has taken over; they are counted above as well.
     pub scaled: usize,
 }
@@ -303,8 +303,8 @@ impl FolderFacts {
         match document.join {
             Join::UnknownKind => adjust(&mut self.unknown_kinds),
             Join::NoNamespace => adjust(&mut self.without_namespace),
-            Join::NoObject if document.has_sealed_identity() => {
-                adjust(&mut self.sealed_identities);
+            Join::NoObject if document.has_encrypted_identity() => {
+                adjust(&mut self.encrypted_identities);
             }
             Join::Object(_) | Join::NoObject => {}
         }
@@ -388,7 +388,7 @@ impl Outcome {
     /// Counts what became of the objects.
     pub fn counts(&self) -> Counts {
         let mut counts = Counts {
-            sealed: self.sealed.len(),
+            encrypted: self.encrypted.len(),
             scaled: self.scaled.len(),
             ..Counts::default()
         };
@@ -416,10 +416,10 @@ impl Outcome {
             decisions: Vec::new(),
             decided: DecidedActions::default(),
             retained: Vec::new(),
-            sealed: Vec::new(),
+            encrypted: Vec::new(),
             scaled: Vec::new(),
             explanations: Explanations::default(),
-            stands_alone: false,
+            is_plain_folder: false,
         }
     }
 
@@ -442,7 +442,7 @@ impl std::fmt::Debug for FileContent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Plain(bytes) => write!(f, "Plain({} bytes)", bytes.len()),
-            Self::Sealed(bytes) => bytes.fmt(f),
+            Self::Encrypted(bytes) => bytes.fmt(f),
             Self::Removed => f.write_str("Removed"),
         }
     }

@@ -10,7 +10,7 @@ use super::planner::Planner;
 use super::refuse;
 use crate::folder::is_kustomization;
 use crate::kustomize::register::governing;
-use crate::placement::{Newcomers, RenderRoot, Site, Standing, Subject, admit_all};
+use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all};
 
 impl Planner<'_, '_> {
     /// Chooses the place of a new document. Whether it may have it is decided when all places are known.
@@ -69,14 +69,14 @@ impl Planner<'_, '_> {
     /// Gives each path to the new documents that may have it (PL-15, PL-16).
     pub(super) fn admit(&mut self) -> Result<(), ReadError> {
         let newcomers = std::mem::take(&mut self.newcomers);
-        let standing = |path: &RepoPath| {
-            if self.is_sealed_in_place(path, &newcomers) {
-                Standing::Nothing
+        let occupant = |path: &RepoPath| {
+            if self.is_encrypted_in_place(path, &newcomers) {
+                Occupant::Nothing
             } else {
-                self.standing(path)
+                self.occupant(path)
             }
         };
-        for (path, admission) in admit_all(&newcomers, standing) {
+        for (path, admission) in admit_all(&newcomers, occupant) {
             for (id, why) in admission.refused {
                 let refusal = Decision::refused(why.refusal(&id));
                 self.decisions.insert(id, refusal);
@@ -88,7 +88,7 @@ impl Planner<'_, '_> {
                 let is_bare = self.leaves_namespace_out(&path, &id);
                 let addition = Addition { object, is_bare };
                 if addition.object.is_sensitive() {
-                    if let Some(refusal) = self.create_sealed(&path, &addition)? {
+                    if let Some(refusal) = self.create_encrypted(&path, &addition)? {
                         self.decisions.insert(id, Decision::refused(refusal));
                         continue;
                     }
@@ -119,7 +119,7 @@ impl Planner<'_, '_> {
     }
 
     /// Says whether a file holds nothing but the plain document of the only object that wants its path (SE-7).
-    fn is_sealed_in_place(&self, path: &RepoPath, newcomers: &Newcomers) -> bool {
+    fn is_encrypted_in_place(&self, path: &RepoPath, newcomers: &NewDocuments) -> bool {
         let (Some([only]), Some(wanting)) = (self.folder.documents_of(path), newcomers.get(path))
         else {
             return false;
@@ -134,31 +134,31 @@ impl Planner<'_, '_> {
     }
 
     /// Says what stands at the path of a new document.
-    fn standing(&self, path: &RepoPath) -> Standing {
+    fn occupant(&self, path: &RepoPath) -> Occupant {
         if is_kustomization(path.file_name()) {
-            return Standing::Blocked("it is the name of a kustomization");
+            return Occupant::Blocked("it is the name of a kustomization");
         }
         let mut parent = path.parent();
         while let Some(above) = parent.as_repo_path().cloned() {
             if self.tree.files.get(&above).is_some() {
-                return Standing::Blocked("a part of it is a file");
+                return Occupant::Blocked("a part of it is a file");
             }
             parent = above.parent();
         }
         if self.tree.files.is_folder(path) {
-            return Standing::Blocked("it is a folder");
+            return Occupant::Blocked("it is a folder");
         }
         match self.tree.files.get(path) {
-            None => Standing::Nothing,
+            None => Occupant::Nothing,
             Some(FileEntry::Symlink | FileEntry::Submodule) => {
-                Standing::Blocked("something that is no plain file stands there")
+                Occupant::Blocked("something that is no plain file stands there")
             }
             Some(FileEntry::Regular { .. }) => match self.folder.documents_of(path) {
-                None => Standing::Plain { appendable: false },
+                None => Occupant::Plain { appendable: false },
                 Some(documents) if documents.iter().any(|document| document.encrypted) => {
-                    Standing::Encrypted
+                    Occupant::Encrypted
                 }
-                Some(_) => Standing::Plain { appendable: true },
+                Some(_) => Occupant::Plain { appendable: true },
             },
         }
     }

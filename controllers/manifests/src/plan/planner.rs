@@ -4,29 +4,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{DesiredObject, FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
-use sealing::SealedBytes;
 use serde_json::Value;
+use sops::EncryptedBytes;
 
-use super::built::{BuildWishes, Changes};
+use super::built::{BuildChanges, Changes};
+use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::{Edit, FileWork, NewText, apply};
+use super::encrypt::EncryptionContext;
 use super::intent::{DecidedActions, DecidedRemoval, RemovalCause};
 use super::outcome::{
-    Decision, FileContent, FileEdit, FolderVerdict, ObjectDecision, Outcome, Retained,
-    RetainedReason, Scaled, SealedObject,
+    Decision, EncryptedObject, FileContent, FileEdit, FolderVerdict, ObjectDecision, Outcome,
+    Retained, RetainedReason, Scaled,
 };
 use super::policy::{Policy, PruneMode};
 use super::readers::Readers;
 use super::refuse;
-use super::seal::Sealing;
 use super::structure::Work;
 use super::texts::Texts;
 use super::wanted::{comparable, scaled, without_namespace};
-use super::wishes::{Wish, Wishes};
 use super::{Explanations, bootstrap, check};
 use crate::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Digest, Document};
 use crate::kustomize::{Cache, Render};
-use crate::placement::{Newcomers, Placed, Unplaced};
+use crate::placement::{NewDocuments, Placed, Unplaced};
 use crate::yaml::{self, FieldPath};
 
 /// Turns wishes into work on files, and the work into edits and decisions.
@@ -34,11 +34,11 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) tree: FileTree<'a>,
     pub(super) folder: AcceptedFolder<'a>,
     pub(super) policy: &'a Policy,
-    pub(super) sealing: Option<Sealing<'s>>,
+    pub(super) encryption_context: Option<EncryptionContext<'s>>,
     pub(super) texts: Texts<'a>,
     work: BTreeMap<RepoPath, FileWork>,
     /// What builds shall make of objects.
-    pub(super) build_wishes: BuildWishes,
+    pub(super) build_changes: BuildChanges,
     /// The inputs of builds that say something else.
     pub(super) changed: Changes,
     /// Builds on those inputs.
@@ -51,11 +51,11 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) readers: Option<Readers>,
     /// What was read of kustomize files.
     pub(super) cache: &'a mut Cache,
-    pub(super) newcomers: Newcomers,
+    pub(super) newcomers: NewDocuments,
     pub(super) placed: BTreeMap<ResourceId, (Arc<DesiredObject>, Placed)>,
-    pub(super) sealed: BTreeMap<RepoPath, (ResourceId, SealedBytes)>,
+    pub(super) encrypted: BTreeMap<RepoPath, (ResourceId, EncryptedBytes)>,
     /// What is sealed, and why.
-    pub(super) reasons: Vec<SealedObject>,
+    pub(super) reasons: Vec<EncryptedObject>,
     /// What is sealed and no configuration of SOPS covers.
     pub(super) uncovered: Vec<ResourceId>,
     pub(super) scaled: Vec<Scaled>,
@@ -67,26 +67,26 @@ impl<'a, 's> Planner<'a, 's> {
         tree: FileTree<'a>,
         folder: AcceptedFolder<'a>,
         policy: &'a Policy,
-        sealing: Option<Sealing<'s>>,
+        encryption_context: Option<EncryptionContext<'s>>,
         cache: &'a mut Cache,
     ) -> Self {
         Self {
-            sealing,
+            encryption_context,
             tree,
             folder,
             policy,
             texts: Texts::new(tree),
             work: BTreeMap::new(),
-            build_wishes: BuildWishes::new(),
+            build_changes: BuildChanges::new(),
             changed: Changes::new(),
             renders: BTreeMap::new(),
             built_removals: BTreeSet::new(),
             absent: BTreeMap::new(),
             readers: None,
             cache,
-            newcomers: Newcomers::new(),
+            newcomers: NewDocuments::new(),
             placed: BTreeMap::new(),
-            sealed: BTreeMap::new(),
+            encrypted: BTreeMap::new(),
             reasons: Vec::new(),
             uncovered: Vec::new(),
             scaled: Vec::new(),
@@ -94,11 +94,11 @@ impl<'a, 's> Planner<'a, 's> {
         }
     }
 
-    pub(crate) fn plan(mut self, wishes: &Wishes) -> Result<Outcome, ReadError> {
-        for (id, wish) in wishes {
+    pub(crate) fn plan(mut self, desired_changes: &DesiredChanges) -> Result<Outcome, ReadError> {
+        for (id, wish) in desired_changes {
             let decision = match wish {
-                Wish::Upsert(object) => self.upsert(id, object)?,
-                Wish::Remove(cause) => Some(self.remove(id, *cause)),
+                DesiredChange::Upsert(object) => self.upsert(id, object)?,
+                DesiredChange::Remove(cause) => Some(self.remove(id, *cause)),
             };
             if let Some(decision) = decision {
                 self.decisions.insert(id.clone(), decision);
@@ -107,16 +107,16 @@ impl<'a, 's> Planner<'a, 's> {
         self.restore_absent()?;
         self.admit()?;
         self.change_builds()?;
-        let stands_alone = !self.is_built()?;
-        let mut edits = self.edit_files(wishes)?;
+        let is_plain_folder = !self.is_built()?;
+        let mut edits = self.edit_files(desired_changes)?;
         edits.extend(self.sops_config()?);
         if self.policy.bootstrap && self.folder.is_empty() && !edits.is_empty() {
             edits.extend(bootstrap::files(&self.policy.folder));
             edits.sort_by(|a, b| a.path.cmp(&b.path));
         }
-        let outcome = self.outcome(wishes, edits);
+        let outcome = self.outcome(desired_changes, edits);
         Ok(Outcome {
-            stands_alone,
+            is_plain_folder,
             ..outcome
         })
     }
@@ -139,22 +139,22 @@ impl<'a, 's> Planner<'a, 's> {
             if let (None, [made, ..]) = (document, folder.made(id)) {
                 return self.match_base(id, made, object).map(Some);
             }
-            if self.sealing.is_some()
+            if self.encryption_context.is_some()
                 && let Some(refusal) = self.refuse_overridden(id, object)?
             {
                 return Ok(Some(Decision::refused(refusal)));
             }
-            if let Some(document) = document.filter(|_| self.sealing.is_some())
+            if let Some(document) = document.filter(|_| self.encryption_context.is_some())
                 && let Some(refusal) = self.refuse_erased(id, document, object)?
             {
                 return Ok(Some(Decision::refused(refusal)));
             }
             return match document {
-                _ if self.sealing.is_none() => {
+                _ if self.encryption_context.is_none() => {
                     Ok(Some(Decision::refused(refuse::sensitive(id, document))))
                 }
                 Some(document) if document.encrypted => {
-                    self.match_sealed(id, document, object).map(Some)
+                    self.match_encrypted(id, document, object).map(Some)
                 }
                 Some(plain) => {
                     let refused = self.refuse_template(id, plain, object)?;
@@ -271,10 +271,10 @@ impl<'a, 's> Planner<'a, 's> {
     }
 
     /// Does the work on all files; what cannot be done is decided anew as refused.
-    fn edit_files(&mut self, wishes: &Wishes) -> Result<Vec<FileEdit>, ReadError> {
+    fn edit_files(&mut self, desired_changes: &DesiredChanges) -> Result<Vec<FileEdit>, ReadError> {
         let work = Work {
             files: std::mem::take(&mut self.work),
-            sealed: std::mem::take(&mut self.sealed),
+            encrypted: std::mem::take(&mut self.encrypted),
             built: std::mem::take(&mut self.built_removals),
         };
         let mut contents = BTreeMap::new();
@@ -284,9 +284,9 @@ impl<'a, 's> Planner<'a, 's> {
                 .map_or(FileContent::Removed, FileContent::Plain);
             contents.insert(path.clone(), content);
         }
-        contents.extend(self.write_files(work, wishes)?);
+        contents.extend(self.write_files(work, desired_changes)?);
         let edits = contents.into_iter().map(|(path, content)| {
-            let is_plain = !matches!(content, FileContent::Sealed(_));
+            let is_plain = !matches!(content, FileContent::Encrypted(_));
             let held_secret = is_plain && self.folder.holds_secret(&path);
             FileEdit {
                 path,
@@ -318,21 +318,21 @@ impl<'a, 's> Planner<'a, 's> {
         Ok((content, done.refused))
     }
 
-    fn outcome(mut self, wishes: &Wishes, edits: Vec<FileEdit>) -> Outcome {
+    fn outcome(mut self, desired_changes: &DesiredChanges, edits: Vec<FileEdit>) -> Outcome {
         let decisions = &self.decisions;
         self.scaled.retain(|one| !is_refused(decisions, &one.id));
         self.reasons.retain(|one| !is_refused(decisions, &one.id));
         let mut decided = DecidedActions::default();
         let mut retained = Vec::new();
         for (id, decision) in &self.decisions {
-            match (decision, wishes.get(id)) {
+            match (decision, desired_changes.get(id)) {
                 (
                     Decision::Edited { .. } | Decision::Created { .. },
-                    Some(Wish::Upsert(object)),
+                    Some(DesiredChange::Upsert(object)),
                 ) => {
                     decided.upserts.push(object.clone());
                 }
-                (Decision::Removed { .. }, Some(Wish::Remove(cause))) => {
+                (Decision::Removed { .. }, Some(DesiredChange::Remove(cause))) => {
                     decided.removals.push(DecidedRemoval {
                         id: id.clone(),
                         cause: *cause,
@@ -357,10 +357,10 @@ impl<'a, 's> Planner<'a, 's> {
                 .collect(),
             decided,
             retained,
-            sealed: self.reasons,
+            encrypted: self.reasons,
             scaled: self.scaled,
             explanations: Explanations::default(),
-            stands_alone: false,
+            is_plain_folder: false,
         }
     }
 }

@@ -27,7 +27,7 @@ pub(crate) fn sensitive(id: &ResourceId, document: Option<&Document>) -> Refusal
 }
 
 /// The object cannot be encrypted as things are.
-pub(crate) fn unsealed(
+pub(crate) fn not_encrypted(
     id: &ResourceId,
     at: Option<Location>,
     message: String,
@@ -118,7 +118,7 @@ pub(crate) fn unreadable_config(id: &ResourceId, config: &RepoPath) -> Refusal {
     };
     let message =
         format!("{id} cannot be encrypted: {config} is no text, or larger than files may be");
-    unsealed(id, Some(at), message, "repair the file")
+    not_encrypted(id, Some(at), message, "repair the file")
 }
 
 /// The document is encrypted although the type of its object is not a sensitive one.
@@ -149,7 +149,7 @@ pub(crate) fn mixed_file(id: &ResourceId, document: &Document) -> Refusal {
 
 /// The document is one of several sealed ones in a file. sops has one message authentication code for them all, so
 /// those that stay could not be opened any more.
-pub(crate) fn shared_seal(id: &ResourceId, document: &Document) -> Refusal {
+pub(crate) fn shared_encrypted_file(id: &ResourceId, document: &Document) -> Refusal {
     Refusal {
         message: format!(
             "the document of {id} is encrypted together with others, which sops could not open without it"

@@ -36,7 +36,7 @@ const TYPED_METADATA: [&str; 4] = ["annotations", "finalizers", "labels", "owner
 
 /// Where the walk is, and what is known there.
 #[derive(Clone, Copy)]
-pub(super) struct Place<'a> {
+pub(super) struct Cursor<'a> {
     whole: Whole,
     slot: Option<&'a Slot>,
     shape: Option<&'a Shape>,
@@ -48,7 +48,7 @@ pub(super) struct Place<'a> {
     is_metadata: bool,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Cursor<'a> {
     pub(super) fn root(served: &ServedType, defaults: &'a Defaults, whole: Whole) -> Self {
         Self {
             whole,
@@ -133,7 +133,7 @@ impl<'a> Place<'a> {
 }
 
 /// Brings the value as close to the document as it can come without meaning something else.
-pub(super) fn settle(document: &Value, value: &mut Value, place: Place<'_>) {
+pub(super) fn settle(document: &Value, value: &mut Value, place: Cursor<'_>) {
     match (document, &mut *value) {
         (Value::Object(held), Value::Object(map)) => {
             take_out(Some(held), map, place);
@@ -166,7 +166,7 @@ pub(super) fn settle(document: &Value, value: &mut Value, place: Place<'_>) {
     }
 }
 
-fn settle_items(held: &[Value], items: &mut [Value], place: Place<'_>) {
+fn settle_items(held: &[Value], items: &mut [Value], place: Cursor<'_>) {
     let counterparts = counterparts(held, items, place);
     for (item, counterpart) in items.iter_mut().zip(counterparts) {
         match counterpart {
@@ -181,7 +181,7 @@ fn settle_items(held: &[Value], items: &mut [Value], place: Place<'_>) {
 pub(super) fn counterparts(
     held: &[Value],
     items: &[Value],
-    place: Place<'_>,
+    place: Cursor<'_>,
 ) -> Vec<Option<usize>> {
     let plain = |items: &[Value]| -> Vec<Value> {
         let items = items.iter().cloned();
@@ -201,7 +201,7 @@ pub(super) fn counterparts(
 }
 
 /// Leaves of a value what tells it apart: no defaults, nothing that says nothing, and one spelling of each text.
-fn make_plain(value: &mut Value, place: Place<'_>) {
+fn make_plain(value: &mut Value, place: Cursor<'_>) {
     match value {
         Value::Object(map) => {
             take_out(None, map, place);
@@ -224,7 +224,7 @@ fn make_plain(value: &mut Value, place: Place<'_>) {
 }
 
 /// Takes defaults out of something that the document does not have.
-fn strip(value: &mut Value, place: Place<'_>) {
+fn strip(value: &mut Value, place: Cursor<'_>) {
     match value {
         Value::Object(map) => {
             take_out(None, map, place);
@@ -243,7 +243,7 @@ fn strip(value: &mut Value, place: Place<'_>) {
 
 /// Takes the fields out that the server filled in and the document does not hold. Without a document that
 /// could hold them, everything is new.
-fn take_out(held: Option<&Map<String, Value>>, map: &mut Map<String, Value>, place: Place<'_>) {
+fn take_out(held: Option<&Map<String, Value>>, map: &mut Map<String, Value>, place: Cursor<'_>) {
     let mut changed: Vec<(String, Option<Value>)> = Vec::new();
     for (key, live) in map.iter() {
         let own = held.and_then(|held| held.get(key));
@@ -314,7 +314,7 @@ fn without_additions(
     key: &str,
     live: &Value,
     own: Option<&Value>,
-    place: Place<'_>,
+    place: Cursor<'_>,
 ) -> Option<Option<Value>> {
     let (Value::Array(items), Some(shape)) = (live, place.shape) else {
         return None;
@@ -335,7 +335,7 @@ fn without_additions(
 }
 
 /// Says whether the server drops what the document holds, because it says nothing.
-fn means_nothing(key: &str, held: &Value, place: Place<'_>) -> bool {
+fn means_nothing(key: &str, held: &Value, place: Cursor<'_>) -> bool {
     let by_its_name = match held {
         Value::Array(items) => items.is_empty(),
         // Sanitising takes the metadata of a template away when nothing of a person is left in it.

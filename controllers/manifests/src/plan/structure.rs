@@ -8,16 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{FolderPath, Location, ReadError, Refusal, RepoPath, ResourceId};
-use sealing::SealedBytes;
 use serde_json::Value;
+use sops::EncryptedBytes;
 
 use super::built::Changes;
 use super::compare::{Expected, Problem, compare};
+use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::FileWork;
 use super::outcome::{Decision, FileContent};
 use super::planner::Planner;
 use super::refuse;
-use super::wishes::{Wish, Wishes};
 use crate::kustomize::overlay::Overlay;
 use crate::kustomize::register::{governing, listing, new_root, relist};
 use crate::kustomize::supplier::{Supply, supplier};
@@ -25,7 +25,7 @@ use crate::kustomize::supplier::{Supply, supplier};
 /// The work on files, and the sealed ones.
 pub(super) struct Work {
     pub(super) files: BTreeMap<RepoPath, FileWork>,
-    pub(super) sealed: BTreeMap<RepoPath, (ResourceId, SealedBytes)>,
+    pub(super) encrypted: BTreeMap<RepoPath, (ResourceId, EncryptedBytes)>,
     /// Objects that go and are built from no document of the folder.
     pub(super) built: BTreeSet<ResourceId>,
 }
@@ -39,13 +39,13 @@ pub(super) struct Written {
 
 impl Work {
     fn is_empty(&self) -> bool {
-        self.files.is_empty() && self.sealed.is_empty() && self.built.is_empty()
+        self.files.is_empty() && self.encrypted.is_empty() && self.built.is_empty()
     }
 
     fn ids(&self) -> BTreeSet<ResourceId> {
         let files = self.files.values().flat_map(FileWork::ids);
-        let sealed = self.sealed.values().map(|(id, _)| id);
-        files.chain(sealed).chain(&self.built).cloned().collect()
+        let encrypted = self.encrypted.values().map(|(id, _)| id);
+        files.chain(encrypted).chain(&self.built).cloned().collect()
     }
 }
 
@@ -55,20 +55,20 @@ impl Planner<'_, '_> {
     pub(super) fn write_files(
         &mut self,
         work: Work,
-        wishes: &Wishes,
+        desired_changes: &DesiredChanges,
     ) -> Result<BTreeMap<RepoPath, FileContent>, ReadError> {
         if work.is_empty() || !self.is_built()? {
             return self.write_plainly(work);
         }
         let all = work.ids();
-        let mut written = match self.try_write(&work, &all, wishes)? {
+        let mut written = match self.try_write(&work, &all, desired_changes)? {
             Ok(written) => written,
             Err(_) => {
                 let mut accepted = BTreeSet::new();
                 let mut written = Written::default();
                 for id in all {
                     accepted.insert(id.clone());
-                    match self.try_write(&work, &accepted, wishes)? {
+                    match self.try_write(&work, &accepted, desired_changes)? {
                         Ok(more) => written = more,
                         Err(refusal) => {
                             accepted.remove(&id);
@@ -100,10 +100,10 @@ impl Planner<'_, '_> {
             }
             contents.extend(content.map(|content| (path, content)));
         }
-        for (path, (id, bytes)) in work.sealed {
+        for (path, (id, bytes)) in work.encrypted {
             // The plain document that it replaces could not be taken out: then there is no second one.
             if !matches!(self.decisions.get(&id), Some(Decision::Refused(_))) {
-                contents.insert(path, FileContent::Sealed(bytes));
+                contents.insert(path, FileContent::Encrypted(bytes));
             }
         }
         Ok(contents)
@@ -114,7 +114,7 @@ impl Planner<'_, '_> {
         &mut self,
         work: &Work,
         ids: &BTreeSet<ResourceId>,
-        wishes: &Wishes,
+        desired_changes: &DesiredChanges,
     ) -> Result<Result<Written, Box<Refusal>>, ReadError> {
         let mut written = Written::default();
         for (path, work) in &work.files {
@@ -128,10 +128,10 @@ impl Planner<'_, '_> {
                 .contents
                 .extend(content.map(|content| (path.clone(), content)));
         }
-        for (path, (id, bytes)) in &work.sealed {
+        for (path, (id, bytes)) in &work.encrypted {
             // The plain document that it replaces could not be taken out: then there is no second one.
             if ids.contains(id) && !written.refused.contains_key(id) {
-                let content = FileContent::Sealed(bytes.clone());
+                let content = FileContent::Encrypted(bytes.clone());
                 written.contents.insert(path.clone(), content);
             }
         }
@@ -144,7 +144,8 @@ impl Planner<'_, '_> {
             return Ok(Err(refusal));
         }
         let gone = ids.iter().filter(|id| {
-            matches!(wishes.get(*id), Some(Wish::Remove(_))) && !written.refused.contains_key(*id)
+            matches!(desired_changes.get(*id), Some(DesiredChange::Remove(_)))
+                && !written.refused.contains_key(*id)
         });
         let gone: BTreeSet<&ResourceId> = gone.collect();
         if let Err(refusal) = self.without_orphans(&gone, &mut written)? {
@@ -152,7 +153,7 @@ impl Planner<'_, '_> {
         }
         let refused = &written.refused;
         let landing = ids.iter().filter(|id| !refused.contains_key(*id));
-        let expected = self.expected(landing, wishes, &written.contents);
+        let expected = self.expected(landing, desired_changes, &written.contents);
         let verified = self.verify(&written.contents, &expected, created.as_ref())?;
         Ok(match verified {
             Some(refusal) => Err(Box::new(refusal)),
@@ -180,8 +181,8 @@ impl Planner<'_, '_> {
                         remove.push(path.clone());
                     }
                 }
-                FileContent::Plain(_) | FileContent::Sealed(_) if is_there => {}
-                FileContent::Plain(_) | FileContent::Sealed(_) => {
+                FileContent::Plain(_) | FileContent::Encrypted(_) if is_there => {}
+                FileContent::Plain(_) | FileContent::Encrypted(_) => {
                     match governing(graph, path, writable) {
                         Some(reader) => {
                             let (add, _) = lists.entry(&reader.path).or_default();
@@ -230,17 +231,17 @@ impl Planner<'_, '_> {
     fn expected<'w>(
         &self,
         ids: impl Iterator<Item = &'w ResourceId>,
-        wishes: &'w Wishes,
+        desired_changes: &'w DesiredChanges,
         contents: &'w BTreeMap<RepoPath, FileContent>,
     ) -> Expected<'w> {
         let mut expected = Expected::default();
         for id in ids {
-            match wishes.get(id) {
-                Some(Wish::Remove(_)) => drop(expected.gone.insert(id)),
-                Some(Wish::Upsert(object)) if object.is_sensitive() => {
+            match desired_changes.get(id) {
+                Some(DesiredChange::Remove(_)) => drop(expected.gone.insert(id)),
+                Some(DesiredChange::Upsert(object)) if object.is_sensitive() => {
                     expected.unchecked.insert(id);
                 }
-                Some(Wish::Upsert(object)) => {
+                Some(DesiredChange::Upsert(object)) => {
                     if let Some(Decision::Created { path, .. }) = self.decisions.get(id)
                         && let Some((path, _)) = contents.get_key_value(path)
                     {
@@ -341,7 +342,7 @@ impl Planner<'_, '_> {
         changed.extend(contents.iter().map(|(path, content)| {
             let bytes = match content {
                 FileContent::Plain(bytes) => Some(bytes.clone()),
-                FileContent::Sealed(bytes) => Some(bytes.as_bytes().to_vec()),
+                FileContent::Encrypted(bytes) => Some(bytes.as_bytes().to_vec()),
                 FileContent::Removed => None,
             };
             (path.clone(), bytes)

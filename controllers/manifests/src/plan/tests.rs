@@ -111,7 +111,7 @@ pub(super) fn committed(files: &FilesInMemory, outcome: &Outcome) -> FilesInMemo
     for edit in &outcome.edits {
         match &edit.content {
             FileContent::Plain(bytes) => files.put(&edit.path, bytes.as_slice()),
-            FileContent::Sealed(bytes) => files.put(&edit.path, bytes.as_bytes()),
+            FileContent::Encrypted(bytes) => files.put(&edit.path, bytes.as_bytes()),
             FileContent::Removed => files.remove(&edit.path),
         }
     }
@@ -310,11 +310,11 @@ fn se_1_a_sensitive_object_is_refused_and_the_others_land() {
     let secret = object(json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s", "namespace": "team-a"}, "data": {"p": "aHVudGVyMg=="},
     }));
-    let wishes = [
+    let desired_changes = [
         upsert(&secret),
         upsert(&config_map("app", json!({"a": "1"}))),
     ];
-    let (outcome, after) = applied(&FilesInMemory::default(), &wishes, &policy());
+    let (outcome, after) = applied(&FilesInMemory::default(), &desired_changes, &policy());
     let refusal = only_refusal(&outcome);
     assert_eq!(refusal.code, RefusalCode::EncryptionNotConfigured);
     assert_eq!(refusal.issue, Some(IssueKind::PlaintextSensitive));
@@ -434,12 +434,12 @@ fn md_3_one_file_takes_edits_and_removals_and_keeps_the_rest() {
         document("three", "data:\n  a: x\n")
     );
     let files = files(&[("live/all.yaml", &three)]);
-    let wishes = [
+    let desired_changes = [
         Intent::Remove { id: id("one") },
         upsert(&config_map("three", json!({"a": "why"}))),
         upsert(&config_map("two", json!({"k": "v"}))),
     ];
-    let (_, after) = applied(&files, &wishes, &policy());
+    let (_, after) = applied(&files, &desired_changes, &policy());
     assert_eq!(
         text(&after, "live/all.yaml").unwrap(),
         format!(
@@ -470,11 +470,11 @@ fn d53_a_document_that_cannot_be_edited_refuses_its_object_alone() {
     let twice = document("bad", "data: {a: '1'}\ndata: {a: '1'}\n");
     let text_before = format!("{twice}---\n{}", document("good", "data: {a: '1'}\n"));
     let files = files(&[("live/x.yaml", &text_before)]);
-    let wishes = [
+    let desired_changes = [
         upsert(&config_map("bad", json!({"a": "2"}))),
         upsert(&config_map("good", json!({"a": "2"}))),
     ];
-    let (outcome, after) = applied(&files, &wishes, &policy());
+    let (outcome, after) = applied(&files, &desired_changes, &policy());
     let refusal = only_refusal(&outcome);
     assert_eq!(refusal.issue, Some(IssueKind::NonEditableDocument));
     let at = refusal.at.unwrap();
@@ -572,12 +572,12 @@ fn pl_16_a_taken_path_is_joined_or_refused() {
     );
     let folder_there = files(&[("live/team-a/configmaps/app.yaml/note.txt", "")]);
     let file_above = files(&[("live/team-a", "")]);
-    let sealed = files(&[(path, &document("other", "sops: {mac: x}\n"))]);
+    let encrypted = files(&[(path, &document("other", "sops: {mac: x}\n"))]);
     let unending = files(&[(path, &document("other", "data:\n  a: |\n    x"))]);
     let cases = [
         (folder_there, RefusalCode::InvalidPath),
         (file_above, RefusalCode::InvalidPath),
-        (sealed, RefusalCode::PlaintextOntoEncrypted),
+        (encrypted, RefusalCode::PlaintextOntoEncrypted),
         (unending, RefusalCode::MultiDocumentTarget),
     ];
     for (files, code) in cases {
@@ -594,12 +594,12 @@ fn pl_16_a_taken_path_is_joined_or_refused() {
 #[test]
 fn pi_7_d53_an_upsert_beats_a_removal_and_the_last_upsert_counts() {
     let files = files(&[("live/x.yaml", &document("app", "data:\n  a: x\n"))]);
-    let wishes = [
+    let desired_changes = [
         Intent::Remove { id: id("app") },
         upsert(&config_map("app", json!({"a": "one"}))),
         upsert(&config_map("app", json!({"a": "two"}))),
     ];
-    let (_, after) = applied(&files, &wishes, &policy());
+    let (_, after) = applied(&files, &desired_changes, &policy());
     assert_eq!(
         text(&after, "live/x.yaml").unwrap(),
         document("app", "data:\n  a: two\n")
@@ -648,11 +648,11 @@ fn rp_2_a_replay_judges_the_new_tip_and_sweeps_nothing_else() {
 
 #[test]
 fn rp_3_a_save_keeps_every_object_it_captured() {
-    let wishes = [
+    let desired_changes = [
         upsert(&config_map("app", json!({}))),
         Intent::Remove { id: id("x") },
     ];
-    let kept = DecidedActions::capturing(&wishes);
+    let kept = DecidedActions::capturing(&desired_changes);
     assert_eq!((kept.upserts.len(), kept.removals.len()), (1, 1));
 }
 
@@ -663,14 +663,14 @@ fn d56_a_substitution_token_is_never_overwritten_and_its_neighbours_land() {
         ("live/x.yaml", &templated),
         ("live/y.yaml", &document("other", "data:\n  a: \"1\"\n")),
     ]);
-    let wishes = [
+    let desired_changes = [
         upsert(&config_map(
             "app",
             json!({"host": "a.example.com", "count": "2"}),
         )),
         upsert(&config_map("other", json!({"a": "2"}))),
     ];
-    let (outcome, after) = applied(&files, &wishes, &policy());
+    let (outcome, after) = applied(&files, &desired_changes, &policy());
     let refusal = only_refusal(&outcome);
     assert_eq!(refusal.code, RefusalCode::RenderDoesNotMatchLive);
     let at = refusal.at.unwrap();
@@ -710,12 +710,12 @@ fn pl_1_pl_2_pl_15_a_declared_path_takes_all_new_objects_and_no_old_one() {
         crate::Placement::read(templates, None, None, &model::Sensitivity::default()).unwrap();
     let old = document("old", "data:\n  a: \"1\"\n");
     let files = files(&[("live/elsewhere.yaml", &old)]);
-    let wishes = [
+    let desired_changes = [
         upsert(&config_map("zeta", json!({"a": "1"}))),
         upsert(&config_map("alpha", json!({"a": "1"}))),
         upsert(&config_map("old", json!({"a": "2"}))),
     ];
-    let (outcome, after) = applied(&files, &wishes, &policy);
+    let (outcome, after) = applied(&files, &desired_changes, &policy);
     let all = text(&after, "live/team-a/all.yaml").unwrap();
     let (alpha, zeta) = (
         all.find("name: alpha").unwrap(),

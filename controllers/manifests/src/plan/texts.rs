@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
-use crate::yaml::{self, FieldPath, Places};
+use crate::yaml::{self, FieldLines, FieldPath};
 
 /// How many bytes of text are kept for the next question.
 const KEPT: usize = 32 << 20;
@@ -28,7 +28,7 @@ pub(crate) struct OpenFile {
     /// What its documents say.
     pub(crate) values: Vec<Value>,
     /// Where they say it, found when it is asked for.
-    places: OnceLock<Option<Places>>,
+    places: OnceLock<Option<FieldLines>>,
 }
 
 impl OpenFile {
@@ -54,8 +54,8 @@ impl OpenFile {
         self.places()?.field_in(document, line)
     }
 
-    fn places(&self) -> Option<&Places> {
-        let read = || Places::read(self.text.as_deref()?).ok();
+    fn places(&self) -> Option<&FieldLines> {
+        let read = || FieldLines::read(self.text.as_deref()?).ok();
         self.places.get_or_init(read).as_ref()
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::{DesiredObject, ResourceId};
 
-use super::wishes::{self, Wish};
+use super::desired_changes::{self, DesiredChange};
 use super::{Intent, Outcome};
 use crate::folder::{AcceptedFolder, Folder};
 
@@ -21,9 +21,9 @@ pub fn in_other_versions(
     let Ok(folder) = folder.accept() else {
         return Vec::new();
     };
-    let wishes = wishes::named(intents);
+    let desired_changes = desired_changes::named(intents);
     let other = |id: &ResourceId| {
-        let Wish::Upsert(object) = wishes.get(id)? else {
+        let DesiredChange::Upsert(object) = desired_changes.get(id)? else {
             return None;
         };
         let written = api_version(folder, id)?;

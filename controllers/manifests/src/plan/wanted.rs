@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use super::defaults::Defaults;
 use super::dependent::{Whole, mirrored_labels};
 use super::outcome::Scaled;
-use super::settle::{Place, counterparts, settle};
+use super::settle::{Cursor, counterparts, settle};
 use crate::folder::Document;
 use crate::yaml;
 
@@ -36,7 +36,7 @@ pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defau
     }
     keep_server_owned(document, &mut value);
     let whole = Whole::of(&desired.served().type_id, &value);
-    let root = Place::root(desired.served(), defaults, whole);
+    let root = Cursor::root(desired.served(), defaults, whole);
     for field in desired.withheld() {
         compare_withheld(document, &mut value, field, root);
     }
@@ -111,7 +111,7 @@ fn put(value: &mut Value, path: &[&str], new: Value) {
 }
 
 /// Puts a withheld field into the wanted value where the document holds it.
-fn compare_withheld(document: &Value, value: &mut Value, field: &WithheldField, root: Place<'_>) {
+fn compare_withheld(document: &Value, value: &mut Value, field: &WithheldField, root: Cursor<'_>) {
     let path: Vec<&str> = field.path.iter().map(String::as_str).collect();
     let mut live = field.value.clone();
     if let (["metadata", "finalizers"], Value::Array(names)) = (path.as_slice(), &mut live) {
@@ -134,7 +134,7 @@ fn put_withheld(
     value: &mut Value,
     path: &[&str],
     live: &Value,
-    place: Place<'_>,
+    place: Cursor<'_>,
 ) {
     let Some((first, rest)) = path.split_first() else {
         return;

@@ -75,7 +75,7 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
         content_digest: ObjectDigest::default(),
         size: 0,
     }
-    .seal())
+    .finish())
 }
 
 /// Copies a live object, without the largest of what is taken out. Items of a list answer come without their type,

@@ -59,9 +59,9 @@ pub struct CommandLine {
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
     /// Judge a folder on disk: can it be mirrored into, and what would have to change.
-    Analyze(crate::offline::Analyze),
+    Analyze(offline::Analyze),
     /// Show what mirroring given objects would change in a folder on disk.
-    Plan(Box<crate::offline::Plan>),
+    Plan(Box<offline::Plan>),
     /// Print a page of the reference.
     #[command(hide = true)]
     Docs {

@@ -2,7 +2,7 @@
 
 use model::{FolderPath, GitBranchKey, KubeProviderKey, Namespace, Refusal, TargetKey};
 
-use crate::wording::joined;
+use crate::message_format::joined;
 
 /// What is wrong with the configuration of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -15,11 +15,11 @@ use policy::{
 };
 
 use crate::convert::selectors;
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// Returns the grants of a GitProvider and the words for its list. An absent list admits nobody.
 pub(crate) fn of_git_provider(
-    place: &Place,
+    place: &NamespacedName,
     provider: &GitProvider,
 ) -> (GrantHolder, Vec<BranchGrant>) {
     let grants = provider.spec.allowed_git_branches.iter().flatten();
@@ -41,7 +41,10 @@ pub(crate) fn of_git_provider(
 
 /// Returns the grants of a GitBranch and the words for its list. The API server fills an absent list, so one
 /// that is absent all the same is its default.
-pub(crate) fn of_git_branch(place: &Place, branch: &GitBranch) -> (GrantHolder, Vec<WriterGrant>) {
+pub(crate) fn of_git_branch(
+    place: &NamespacedName,
+    branch: &GitBranch,
+) -> (GrantHolder, Vec<WriterGrant>) {
     let grants = match &branch.spec.allowed_git_targets {
         None => vec![Grant {
             consumers: ConsumerNamespaces::Same,
@@ -62,7 +65,7 @@ pub(crate) fn of_git_branch(place: &Place, branch: &GitBranch) -> (GrantHolder, 
 
 /// Returns the source grants of a KubeProvider and the words for its list, with the default of an absent one.
 pub(crate) fn of_kube_provider(
-    place: &Place,
+    place: &NamespacedName,
     provider: &KubeProvider,
 ) -> (GrantHolder, Vec<SourceGrant>) {
     let grants = match &provider.spec.allowed_git_targets {
@@ -86,7 +89,7 @@ pub(crate) fn of_kube_provider(
 
 /// Describes whoever asks: an object in a namespace of the control cluster, with that namespace's labels.
 pub(crate) fn consumer(
-    place: &Place,
+    place: &NamespacedName,
     namespace: Option<&k8s_openapi::api::core::v1::Namespace>,
 ) -> Consumer {
     Consumer {
@@ -98,7 +101,7 @@ pub(crate) fn consumer(
     }
 }
 
-fn holder(kind: &'static str, place: &Place, field: &'static str) -> GrantHolder {
+fn holder(kind: &'static str, place: &NamespacedName, field: &'static str) -> GrantHolder {
     GrantHolder {
         kind,
         namespace: place.namespace.clone(),
@@ -145,9 +148,9 @@ mod tests {
 
     use super::*;
 
-    fn place(text: &str) -> Place {
+    fn place(text: &str) -> NamespacedName {
         let (namespace, name) = text.split_once('/').unwrap();
-        Place::named(namespace, name).unwrap()
+        NamespacedName::named(namespace, name).unwrap()
     }
 
     fn kube_provider(allowed: Value) -> KubeProvider {

@@ -14,9 +14,9 @@ use serde_json::json;
 
 use super::Memory;
 use super::decide::{Decision, Step};
+use super::eligibility::Eligibility;
 use super::observe::Observed;
-use super::standing::Standing;
-use crate::claims::Question;
+use crate::claims::ClaimRequest;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::Next;
@@ -31,7 +31,7 @@ pub(super) const WHILE_DRAINING: Duration = Duration::from_secs(1);
 pub(super) async fn apply(
     context: &Context,
     observed: &Observed,
-    standing: &Standing,
+    eligibility: &Eligibility,
     decision: Decision,
     memory: &mut Memory,
 ) -> Result<Next, Failure> {
@@ -54,7 +54,7 @@ pub(super) async fn apply(
         Outcome::Written => {
             let (old, new) = (&before.conditions, &decision.status.conditions);
             context
-                .herald
+                .event_recorder
                 .ready_changed(observed.object.as_ref(), old, new);
             if decision.remote_is_fresh {
                 memory.remote_written_at = Some(observed.now);
@@ -63,17 +63,17 @@ pub(super) async fn apply(
         Outcome::Unchanged => {}
         Outcome::Outdated => return Ok(Next::After(status::AFTER_OUTDATED)),
     }
-    if matches!(standing, Standing::Unready { .. }) {
+    if matches!(eligibility, Eligibility::Unready { .. }) {
         keep_signing(context, observed).await?;
         keep_protected(context, observed).await?;
     }
     match decision.step {
-        Step::Keep => keep(context, observed, standing, memory).await?,
+        Step::Keep => keep(context, observed, eligibility, memory).await?,
         Step::Drain => drain(context, &observed.key, memory).await?,
         Step::Released => {
             context
-                .desk
-                .ask(Question::Released(observed.key.clone()))
+                .registry
+                .ask(ClaimRequest::Released(observed.key.clone()))
                 .await?;
             (memory.kept, memory.retired) = (false, false);
         }
@@ -91,7 +91,10 @@ pub(super) async fn drain(
     // Right after the request the directory may not list a writer that is still starting.
     let known_to_follow = memory.retired || !memory.kept;
     if known_to_follow && !context.fleet.runs_branch(key) {
-        context.desk.ask(Question::Released(key.clone())).await?;
+        context
+            .registry
+            .ask(ClaimRequest::Released(key.clone()))
+            .await?;
         (memory.kept, memory.retired) = (false, false);
         return Ok(());
     }
@@ -103,16 +106,16 @@ pub(super) async fn drain(
 async fn keep(
     context: &Context,
     observed: &Observed,
-    standing: &Standing,
+    eligibility: &Eligibility,
     memory: &mut Memory,
 ) -> Result<(), Failure> {
-    let Some(order) = order(context, observed, standing) else {
+    let Some(order) = order(context, observed, eligibility) else {
         return Ok(());
     };
     context.fleet.keep_branch(order).await?;
     (memory.kept, memory.retired) = (true, false);
     if observed.request.is_some() {
-        context.fleet.look(&observed.key).await?;
+        context.fleet.refresh(&observed.key).await?;
     }
     Ok(())
 }
@@ -139,8 +142,8 @@ async fn keep_protected(context: &Context, observed: &Observed) -> Result<(), Fa
 
 /// Describes the writer; `None` while the way to its server cannot even be described, which leaves a writer
 /// that runs as it is.
-fn order(context: &Context, observed: &Observed, standing: &Standing) -> Option<BranchOrder> {
-    let Standing::Admitted(candidate) = standing else {
+fn order(context: &Context, observed: &Observed, eligibility: &Eligibility) -> Option<BranchOrder> {
+    let Eligibility::Admitted(candidate) = eligibility else {
         return None;
     };
     let provider = observed.provider.as_ref()?;

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use board::{BranchView, JournalState, Publication, PublicationFault};
+use board::{BranchView, JournalState, Publication, PublicationErrorKind};
 use crds::conditions::{ConditionType, Reason};
 use crds::git_branch::GitBranchStatus;
 use kube::ResourceExt;
 use policy::conditions::PROGRESSING;
 use policy::{ClaimState, ConditionSet, ConditionStatus, Summary, Verdict};
 
+use super::eligibility::{self, Eligibility};
 use super::observe::Observed;
 use super::remote_status;
-use super::standing::{self, Standing};
 use crate::convert::{conditions, times};
 use crate::settings::Settings;
 
@@ -42,12 +42,16 @@ pub(super) enum Step {
     LetGo,
 }
 
-pub(super) fn decide(observed: &Observed, standing: &Standing, settings: &Settings) -> Decision {
+pub(super) fn decide(
+    observed: &Observed,
+    eligibility: &Eligibility,
+    settings: &Settings,
+) -> Decision {
     let before = observed.object.status.clone().unwrap_or_default();
     let generation = observed.object.metadata.generation;
-    let set = judge(observed, standing, &before);
-    let step = step(observed, standing);
-    let repository = standing::repository(observed);
+    let set = evaluate(observed, eligibility, &before);
+    let step = step(observed, eligibility);
+    let repository = eligibility::repository(observed);
     let remote = repository
         .as_ref()
         .map(|repository| remote_status::remote(observed, repository, &before));
@@ -81,35 +85,39 @@ pub(super) fn decide(observed: &Observed, standing: &Standing, settings: &Settin
     }
 }
 
-fn step(observed: &Observed, standing: &Standing) -> Step {
+fn step(observed: &Observed, eligibility: &Eligibility) -> Step {
     let finalizers = observed.object.finalizers();
     let holds_on = finalizers
         .iter()
         .any(|name| name == crds::GIT_BRANCH_FINALIZER);
-    match (&observed.claim, standing) {
+    match (&observed.claim, eligibility) {
         (ClaimState::GivesUp, _) if observed.drained => Step::Released,
         (ClaimState::GivesUp, _) => Step::Drain,
         (ClaimState::Holds, _) if !holds_on => Step::HoldOn,
         (ClaimState::Holds, _) => Step::Keep,
-        (ClaimState::Absent | ClaimState::Waits { .. }, Standing::Leaving) if holds_on => {
+        (ClaimState::Absent | ClaimState::Waits { .. }, Eligibility::Leaving) if holds_on => {
             Step::LetGo
         }
         (ClaimState::Absent | ClaimState::Waits { .. }, _) => Step::Nothing,
     }
 }
 
-fn judge(observed: &Observed, standing: &Standing, before: &GitBranchStatus) -> ConditionSet {
+fn evaluate(
+    observed: &Observed,
+    eligibility: &Eligibility,
+    before: &GitBranchStatus,
+) -> ConditionSet {
     let branch = &observed.object.spec.branch;
     let mut set = ConditionSet::new(format!("holds branch {branch}"));
-    match standing {
-        Standing::Leaving => {
+    match eligibility {
+        Eligibility::Leaving => {
             set.contribute(
                 Verdict::Progressing,
                 PROGRESSING,
                 waiting_writes(observed, "is being deleted"),
             );
         }
-        Standing::Refused { reason, message } => {
+        Eligibility::Refused { reason, message } => {
             let message = match observed.claim {
                 ClaimState::GivesUp => format!(
                     "{message}; {}",
@@ -119,7 +127,7 @@ fn judge(observed: &Observed, standing: &Standing, before: &GitBranchStatus) -> 
             };
             set.contribute(Verdict::Stalled, *reason, message);
         }
-        Standing::Unready { message } => {
+        Eligibility::Unready { message } => {
             // The writer of a holder knows best what keeps it from publishing.
             if observed.claim == ClaimState::Holds && observed.view.is_some() {
                 writer(observed, before, &mut set);
@@ -131,7 +139,7 @@ fn judge(observed: &Observed, standing: &Standing, before: &GitBranchStatus) -> 
                 message.as_str(),
             );
         }
-        Standing::Admitted(candidate) => {
+        Eligibility::Admitted(candidate) => {
             claim(observed, candidate, &mut set);
             if observed.claim == ClaimState::Holds {
                 writer(observed, before, &mut set);
@@ -210,7 +218,7 @@ fn writer(observed: &Observed, before: &GitBranchStatus, set: &mut ConditionSet)
             retry_at,
             ..
         } => {
-            let (verdict, reason) = of_fault(*fault);
+            let (verdict, reason) = of_error(*fault);
             let since = times::text(*since);
             let retry_at = times::text(*retry_at);
             let text = format!(
@@ -219,7 +227,7 @@ fn writer(observed: &Observed, before: &GitBranchStatus, set: &mut ConditionSet)
             set.contribute(verdict, reason, text);
         }
         Publication::Waiting { since } => {
-            let text = view.wait_for_a_turn(&times::text(*since));
+            let text = view.queued_for_host(&times::text(*since));
             set.contribute(Verdict::Progressing, PROGRESSING, text);
         }
         Publication::Healthy if view.base.is_none() => {
@@ -286,17 +294,19 @@ fn journal(observed: &Observed, set: &mut ConditionSet) {
     set.note(shown, status, reason.as_str(), message);
 }
 
-fn of_fault(fault: PublicationFault) -> (Verdict, &'static str) {
+fn of_error(fault: PublicationErrorKind) -> (Verdict, &'static str) {
     match fault {
-        PublicationFault::PushRefused => (Verdict::Progressing, Reason::PushRefused.as_str()),
-        PublicationFault::ParentMissing => {
+        PublicationErrorKind::PushRefused => (Verdict::Progressing, Reason::PushRefused.as_str()),
+        PublicationErrorKind::ParentMissing => {
             (Verdict::Stalled, Reason::ParentBranchNotFound.as_str())
         }
-        PublicationFault::Unreachable | PublicationFault::Credential => {
+        PublicationErrorKind::Unreachable | PublicationErrorKind::Credential => {
             (Verdict::Progressing, Reason::PushSessionFailed.as_str())
         }
-        PublicationFault::Signing => (Verdict::Progressing, Reason::GitProviderNotReady.as_str()),
-        PublicationFault::Contended | PublicationFault::Store => {
+        PublicationErrorKind::Signing => {
+            (Verdict::Progressing, Reason::GitProviderNotReady.as_str())
+        }
+        PublicationErrorKind::Contended | PublicationErrorKind::Store => {
             (Verdict::Progressing, PROGRESSING)
         }
     }

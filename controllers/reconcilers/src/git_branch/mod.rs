@@ -2,9 +2,9 @@
 
 mod apply;
 mod decide;
+mod eligibility;
 mod observe;
 mod remote_status;
-mod standing;
 #[cfg(test)]
 mod tests;
 pub(crate) mod watches;
@@ -14,11 +14,11 @@ use std::sync::Arc;
 use model::{GitBranchKey, Millis, Uid};
 use policy::ClaimState;
 
-use crate::claims::Question;
+use crate::claims::ClaimRequest;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::{self, Place};
+use crate::place::{self, NamespacedName};
 use crate::proof::Proof;
 
 /// Reconciles GitBranches.
@@ -42,32 +42,40 @@ impl Kind for GitBranches {
     const NAME: &'static str = "GitBranch";
     type Memory = Memory;
 
-    async fn reconcile(&self, place: &Place, memory: &mut Memory) -> Result<Next, Failure> {
+    async fn reconcile(
+        &self,
+        place: &NamespacedName,
+        memory: &mut Memory,
+    ) -> Result<Next, Failure> {
         let key = GitBranchKey::from(place);
         let Some(object) = place.find(&self.0.stores.git_branches) else {
             return self.vanished(&key, memory).await;
         };
         memory.uid = place::uid(object.as_ref());
         let mut observed = observe::objects(&self.0, place, object);
-        let standing = standing::standing(&observed);
-        observed.proof = observe::proof(&self.0, &observed, &standing, memory).await?;
-        let held_before = self.0.desk.ask(Question::Show(key.clone())).await?;
-        let question = standing::question(&observed, &standing, &held_before);
+        let eligibility = eligibility::eligibility(&observed);
+        observed.proof = observe::proof(&self.0, &observed, &eligibility, memory).await?;
+        let held_before = self.0.registry.ask(ClaimRequest::Show(key.clone())).await?;
+        let question = eligibility::question(&observed, &eligibility, &held_before);
         observed.claim = match question {
-            Some(question) => self.0.desk.ask(question).await?,
+            Some(question) => self.0.registry.ask(question).await?,
             None => held_before,
         };
         observed.journal_key = observe::journal_key(&self.0, &observed.claim).await?;
         observe::writer(&self.0, &mut observed, memory);
-        let decision = decide::decide(&observed, &standing, &self.0.settings);
-        apply::apply(&self.0, &observed, &standing, decision, memory).await
+        let decision = decide::decide(&observed, &eligibility, &self.0.settings);
+        apply::apply(&self.0, &observed, &eligibility, decision, memory).await
     }
 }
 
 impl GitBranches {
     /// An object that is gone without its finalizer still gives its branch up in order.
     async fn vanished(&self, key: &GitBranchKey, memory: &mut Memory) -> Result<Next, Failure> {
-        let state = self.0.desk.ask(Question::Withdraw(key.clone())).await?;
+        let state = self
+            .0
+            .registry
+            .ask(ClaimRequest::Withdraw(key.clone()))
+            .await?;
         if state != ClaimState::GivesUp {
             if let Some(uid) = &memory.uid {
                 self.0.fleet.forget_branch(key, uid).await?;

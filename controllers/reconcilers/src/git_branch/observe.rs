@@ -6,24 +6,24 @@ use board::BranchView;
 use crds::{GitBranch, GitProvider};
 use model::{GitBranchKey, Millis};
 use policy::{ClaimState, Consumer};
-use sealing::JournalKey;
+use sops::JournalKey;
 
 use super::Memory;
-use super::standing::Standing;
+use super::eligibility::Eligibility;
 use crate::context::{Context, fresh_request, git_provider_of};
 use crate::convert::grants;
 use crate::failure::Failure;
-use crate::fingerprint_key::KeyFault;
-use crate::place::Place;
-use crate::proof::ProofFault;
-use crate::remote_access::{self, Access, AccessFault, Ask};
+use crate::fingerprint_key::KeyError;
+use crate::place::NamespacedName;
+use crate::proof::ProofError;
+use crate::remote_access::{self, Access, AccessError, Ask};
 
 /// Everything that the decision needs.
 pub(super) struct Observed {
-    pub(super) place: Place,
+    pub(super) place: NamespacedName,
     pub(super) key: GitBranchKey,
     pub(super) object: Arc<GitBranch>,
-    pub(super) provider_place: Option<Place>,
+    pub(super) provider_place: Option<NamespacedName>,
     pub(super) provider: Option<Arc<GitProvider>>,
     pub(super) consumer: Consumer,
     pub(super) target_count: usize,
@@ -47,10 +47,14 @@ pub(super) struct Observed {
 #[derive(Clone)]
 pub(super) struct Proven {
     pub(super) access: Option<Access>,
-    pub(super) result: Result<(), ProofFault>,
+    pub(super) result: Result<(), ProofError>,
 }
 
-pub(super) fn objects(context: &Context, place: &Place, object: Arc<GitBranch>) -> Observed {
+pub(super) fn objects(
+    context: &Context,
+    place: &NamespacedName,
+    object: Arc<GitBranch>,
+) -> Observed {
     let provider_place = git_provider_of(&object);
     let provider = provider_place
         .as_ref()
@@ -84,10 +88,10 @@ pub(super) fn objects(context: &Context, place: &Place, object: Arc<GitBranch>) 
 pub(super) async fn proof(
     context: &Context,
     observed: &Observed,
-    standing: &Standing,
+    eligibility: &Eligibility,
     memory: &mut Memory,
 ) -> Result<Option<Proven>, Failure> {
-    let Standing::Admitted(_) = standing else {
+    let Eligibility::Admitted(_) = eligibility else {
         memory.proof = None;
         return Ok(None);
     };
@@ -123,8 +127,8 @@ pub(super) async fn journal_key(
     let own = &context.settings.namespace;
     match context.fingerprint_key.get(&context.client, own).await {
         Ok(key) => Ok(Some(Ok(JournalKey::derive(&key)))),
-        Err(KeyFault::Unusable(problem)) => Ok(Some(Err(problem))),
-        Err(KeyFault::Api(failure)) => Err(failure),
+        Err(KeyError::Unusable(problem)) => Ok(Some(Err(problem))),
+        Err(KeyError::Api(failure)) => Err(failure),
     }
 }
 
@@ -140,8 +144,8 @@ pub(super) fn writer(context: &Context, observed: &mut Observed, memory: &Memory
     observed.now = context.wall();
 }
 
-fn of_access(fault: &AccessFault) -> ProofFault {
-    ProofFault {
+fn of_access(fault: &AccessError) -> ProofError {
+    ProofError {
         message: fault.to_string(),
         needs_change: true,
         not_before: None,

@@ -2,7 +2,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use board::{
-    BaseView, BranchView, IntakeState, JournalState, ProvedBy, Publication, PublicationFault,
+    BaseView, BranchView, IntakeState, JournalState, ProvedBy, Publication, PublicationErrorKind,
 };
 use crds::{GitBranch, GitProvider};
 use model::{BranchName, CommitId, GitBranchKey, RepositoryUrl};
@@ -10,12 +10,12 @@ use policy::ClaimState;
 use serde_json::{Value, json};
 
 use super::decide::{Decision, Step, decide};
+use super::eligibility::{Eligibility, eligibility, question};
 use super::observe::{Observed, Proven};
-use super::standing::{Standing, question, standing};
-use crate::claims::Question;
+use crate::claims::ClaimRequest;
 use crate::convert::{conditions, grants};
 use crate::fixtures::{self, NOW, object, place, ready};
-use crate::proof::ProofFault;
+use crate::proof::ProofError;
 
 const REPOSITORY: &str = "https://git.example.com/platform/config.git";
 
@@ -58,7 +58,7 @@ fn view(publication: Publication) -> BranchView {
     }
 }
 
-fn failing(fault: PublicationFault) -> BranchView {
+fn failing(fault: PublicationErrorKind) -> BranchView {
     view(Publication::Failing {
         since: NOW,
         fault,
@@ -112,7 +112,7 @@ fn a_branch_that_waits_for_its_turn_says_since_when_and_at_which_host() {
 }
 
 fn decision(observed: &Observed) -> Decision {
-    decide(observed, &standing(observed), &fixtures::settings())
+    decide(observed, &eligibility(observed), &fixtures::settings())
 }
 
 /// `Ready/Reconciling/Stalled reason`, and what is done.
@@ -138,8 +138,8 @@ fn outcome(observed: &Observed) -> (String, Step) {
     (three, decision.step)
 }
 
-fn fault() -> ProofFault {
-    ProofFault {
+fn fault() -> ProofError {
+    ProofError {
         message: "HTTP 401".to_owned(),
         needs_change: true,
         not_before: None,
@@ -231,7 +231,7 @@ fn every_way_to_be_not_ready_says_which_one_it_is() {
         (
             "refused by the host",
             Observed {
-                view: Some(Arc::new(failing(PublicationFault::PushRefused))),
+                view: Some(Arc::new(failing(PublicationErrorKind::PushRefused))),
                 ..holds()
             },
             "False/True/False PushRefused",
@@ -240,7 +240,7 @@ fn every_way_to_be_not_ready_says_which_one_it_is() {
         (
             "no parent",
             Observed {
-                view: Some(Arc::new(failing(PublicationFault::ParentMissing))),
+                view: Some(Arc::new(failing(PublicationErrorKind::ParentMissing))),
                 ..holds()
             },
             "False/False/True ParentBranchNotFound",
@@ -249,7 +249,7 @@ fn every_way_to_be_not_ready_says_which_one_it_is() {
         (
             "unreachable",
             Observed {
-                view: Some(Arc::new(failing(PublicationFault::Unreachable))),
+                view: Some(Arc::new(failing(PublicationErrorKind::Unreachable))),
                 ..holds()
             },
             "False/True/False PushSessionFailed",
@@ -292,11 +292,12 @@ fn a_deleted_branch_drains_before_its_finalizer_goes() {
 
 #[test]
 fn the_desk_is_told_what_the_grant_and_the_session_allow() {
-    let of =
-        |observed: &Observed, before: ClaimState| question(observed, &standing(observed), &before);
+    let of = |observed: &Observed, before: ClaimState| {
+        question(observed, &eligibility(observed), &before)
+    };
     assert!(matches!(
         of(&holds(), ClaimState::Absent),
-        Some(Question::Offer(_))
+        Some(ClaimRequest::Offer(_))
     ));
     let failed = Observed {
         proof: Some(Proven {
@@ -306,13 +307,13 @@ fn the_desk_is_told_what_the_grant_and_the_session_allow() {
         ..holds()
     };
     assert!(
-        matches!(of(&failed, ClaimState::Holds), Some(Question::Offer(_))),
+        matches!(of(&failed, ClaimState::Holds), Some(ClaimRequest::Offer(_))),
         "a holder keeps its branch"
     );
     let waits = ClaimState::Waits { behind: None };
     assert_eq!(
         of(&failed, waits),
-        Some(Question::Withdraw(key())),
+        Some(ClaimRequest::Withdraw(key())),
         "others have to prove it"
     );
     let refused = Observed {
@@ -321,7 +322,7 @@ fn the_desk_is_told_what_the_grant_and_the_session_allow() {
     };
     assert_eq!(
         of(&refused, ClaimState::Holds),
-        Some(Question::Withdraw(key()))
+        Some(ClaimRequest::Withdraw(key()))
     );
     let unready = Observed {
         provider: Some(Arc::new(provider(&["*"], json!({})))),
@@ -345,7 +346,7 @@ fn a_branch_that_is_not_admitted_is_never_proved() {
         provider: Some(Arc::new(provider(&["teams/*"], json!({})))),
         ..holds()
     };
-    let Standing::Refused { reason, message } = standing(&refused) else {
+    let Eligibility::Refused { reason, message } = eligibility(&refused) else {
         panic!("it is refused");
     };
     assert_eq!(reason, "BranchNotAllowed");

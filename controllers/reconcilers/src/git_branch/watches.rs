@@ -6,16 +6,19 @@ use crds::{GitBranch, GitProvider, GitTarget};
 use crate::context::{Stores, git_branch_of, places};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::routes::owner_changed;
 
-pub(crate) fn on_self(change: &Change<GitBranch>) -> Option<Place> {
+pub(crate) fn on_self(change: &Change<GitBranch>) -> Option<NamespacedName> {
     let object = change.object().filter(|_| owner_changed(change))?;
-    Place::of(object.as_ref())
+    NamespacedName::of(object.as_ref())
 }
 
 /// Its spec and whether it is Ready count; when it was last verified does not.
-pub(crate) fn on_git_provider(change: &Change<GitProvider>, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_git_provider(
+    change: &Change<GitProvider>,
+    stores: &Stores,
+) -> Vec<NamespacedName> {
     let ready = change.differs(|provider| {
         provider
             .status
@@ -24,14 +27,14 @@ pub(crate) fn on_git_provider(change: &Change<GitProvider>, stores: &Stores) -> 
     });
     let place = change
         .object()
-        .and_then(|provider| Place::of(provider.as_ref()));
+        .and_then(|provider| NamespacedName::of(provider.as_ref()));
     match place {
         Some(place) if ready || owner_changed(change) => stores.branches_through(&place),
         _ => Vec::new(),
     }
 }
 
-pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
     places(
         stores
             .git_branches
@@ -40,7 +43,7 @@ pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<Place> {
 }
 
 /// Only the number of targets matters, and the reference to a GitBranch never changes.
-pub(crate) fn on_git_target(change: &Change<GitTarget>) -> Option<Place> {
+pub(crate) fn on_git_target(change: &Change<GitTarget>) -> Option<NamespacedName> {
     if change.before.is_some() && change.after.is_some() {
         return None;
     }

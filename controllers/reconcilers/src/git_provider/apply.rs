@@ -5,12 +5,12 @@ use super::observe::Observed;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::Next;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::status::{self, Outcome};
 
 pub(super) async fn apply(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     observed: &Observed,
     decision: Decision,
 ) -> Result<Next, Failure> {
@@ -19,9 +19,11 @@ pub(super) async fn apply(
     let outcome = status::write(&context.api(place), object, &before, &decision.status).await?;
     match outcome {
         Outcome::Written => {
-            context
-                .herald
-                .ready_changed(object, &before.conditions, &decision.status.conditions);
+            context.event_recorder.ready_changed(
+                object,
+                &before.conditions,
+                &decision.status.conditions,
+            );
         }
         Outcome::Unchanged => {}
         Outcome::Outdated => return Ok(Next::After(status::AFTER_OUTDATED)),

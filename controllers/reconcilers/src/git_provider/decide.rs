@@ -8,8 +8,8 @@ use policy::{ConditionSet, Verdict};
 
 use super::observe::Observed;
 use crate::convert::{conditions, times};
-use crate::remote_access::AccessFault;
-use crate::signing::SigningFault;
+use crate::remote_access::AccessError;
+use crate::signing::SigningError;
 
 /// What follows.
 #[derive(Debug, PartialEq)]
@@ -21,7 +21,7 @@ pub(super) struct Decision {
 pub(super) fn decide(observed: &Observed, steady: Duration, converging: Duration) -> Decision {
     let before = observed.object.status.clone().unwrap_or_default();
     let generation = observed.object.metadata.generation;
-    let set = judge(observed);
+    let set = evaluate(observed);
     let mut status = GitProviderStatus {
         conditions: conditions::finish(&set, &before.conditions, generation, observed.now),
         observed_generation: generation,
@@ -37,7 +37,7 @@ pub(super) fn decide(observed: &Observed, steady: Duration, converging: Duration
             }
             // The Secret is read again soon while something is wrong, so a new one is found.
             proof
-                .stands_for(steady, converging)
+                .valid_for(steady, converging)
                 .min(if proof.result.is_ok() {
                     steady
                 } else {
@@ -55,7 +55,7 @@ pub(super) fn decide(observed: &Observed, steady: Duration, converging: Duration
     Decision { status, next }
 }
 
-fn judge(observed: &Observed) -> ConditionSet {
+fn evaluate(observed: &Observed) -> ConditionSet {
     let mut set = ConditionSet::new("the repository can be read with this credential");
     match &observed.proof {
         Err(fault) => set.contribute(Verdict::Stalled, reason(fault).as_str(), fault.to_string()),
@@ -84,19 +84,19 @@ fn judge(observed: &Observed) -> ConditionSet {
     set
 }
 
-fn signing_reason(fault: &SigningFault) -> Reason {
+fn signing_reason(fault: &SigningError) -> Reason {
     match fault {
-        SigningFault::SecretNotFound(_) => Reason::SecretNotFound,
-        SigningFault::KeyNotFound(_) | SigningFault::Unusable { .. } => Reason::SecretMalformed,
-        SigningFault::BadReference | SigningFault::CannotMake { .. } => Reason::CommitConfigInvalid,
+        SigningError::SecretNotFound(_) => Reason::SecretNotFound,
+        SigningError::KeyNotFound(_) | SigningError::Unusable { .. } => Reason::SecretMalformed,
+        SigningError::BadReference | SigningError::CannotMake { .. } => Reason::CommitConfigInvalid,
     }
 }
 
-fn reason(fault: &AccessFault) -> Reason {
+fn reason(fault: &AccessError) -> Reason {
     match fault {
-        AccessFault::SecretNotFound(_) => Reason::SecretNotFound,
-        AccessFault::SecretMalformed { .. } => Reason::SecretMalformed,
-        AccessFault::HostKeys(_) | AccessFault::Url(_) => Reason::ConnectionFailed,
+        AccessError::SecretNotFound(_) => Reason::SecretNotFound,
+        AccessError::SecretMalformed { .. } => Reason::SecretMalformed,
+        AccessError::HostKeys(_) | AccessError::Url(_) => Reason::ConnectionFailed,
     }
 }
 
@@ -108,8 +108,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::place::Place;
-    use crate::proof::{Proof, ProofFault};
+    use crate::place::NamespacedName;
+    use crate::proof::{Proof, ProofError};
 
     const STEADY: Duration = Duration::from_secs(300);
     const CONVERGING: Duration = Duration::from_secs(10);
@@ -126,7 +126,7 @@ mod tests {
         serde_json::from_value(object).unwrap()
     }
 
-    fn observed(proof: Result<Result<(), ProofFault>, AccessFault>) -> Observed {
+    fn observed(proof: Result<Result<(), ProofError>, AccessError>) -> Observed {
         let proof =
             proof.map(|result| Proof::after(None, "a".to_owned(), 1_761_038_042_000, result, 0));
         Observed {
@@ -162,13 +162,13 @@ mod tests {
 
     #[test]
     fn each_fault_says_what_it_is_and_is_looked_at_again_soon() {
-        let fault = |needs_change| ProofFault {
+        let fault = |needs_change| ProofError {
             message: "m".to_owned(),
             needs_change,
             not_before: None,
         };
-        let secret = Place::named("ns", "git-creds").unwrap();
-        let malformed = AccessFault::SecretMalformed {
+        let secret = NamespacedName::named("ns", "git-creds").unwrap();
+        let malformed = AccessError::SecretMalformed {
             secret: secret.clone(),
             problem: "p".to_owned(),
         };
@@ -183,16 +183,16 @@ mod tests {
                 "False/False/True ConnectionFailed 10s",
             ),
             (
-                Err(AccessFault::SecretNotFound(secret)),
+                Err(AccessError::SecretNotFound(secret)),
                 "False/False/True SecretNotFound 10s",
             ),
             (Err(malformed), "False/False/True SecretMalformed 10s"),
             (
-                Err(AccessFault::Url("u".to_owned())),
+                Err(AccessError::Url("u".to_owned())),
                 "False/False/True ConnectionFailed 10s",
             ),
             (
-                Err(AccessFault::HostKeys("h".to_owned())),
+                Err(AccessError::HostKeys("h".to_owned())),
                 "False/False/True ConnectionFailed 10s",
             ),
         ] {
@@ -202,72 +202,72 @@ mod tests {
 
     #[test]
     fn a_failure_leaves_the_last_success_where_it_was() {
-        let mut look = observed(Ok(Ok(())));
-        let proved = decide(&look, STEADY, CONVERGING).status;
+        let mut ls_remote = observed(Ok(Ok(())));
+        let proved = decide(&ls_remote, STEADY, CONVERGING).status;
         assert_eq!(
             proved.last_verified_at,
             Some(times::time(1_761_038_042_000))
         );
         let object = provider(json!({"status": proved}));
-        let fault = ProofFault {
+        let fault = ProofError {
             message: "m".to_owned(),
             needs_change: false,
             not_before: None,
         };
-        look.proof = Ok(Proof::after(
+        ls_remote.proof = Ok(Proof::after(
             None,
             "a".to_owned(),
             1_762_000_000_000,
             Err(fault),
             0,
         ));
-        look.object = Arc::new(object);
-        let failed = decide(&look, STEADY, CONVERGING).status;
+        ls_remote.object = Arc::new(object);
+        let failed = decide(&ls_remote, STEADY, CONVERGING).status;
         assert_eq!(failed.last_verified_at, proved.last_verified_at);
     }
 
     #[test]
     fn a_key_is_published_and_each_of_its_faults_says_what_it_is() {
-        let secret = || Place::named("ns", "signing").unwrap();
+        let secret = || NamespacedName::named("ns", "signing").unwrap();
         let key = "ssh-ed25519 AAAA".to_owned();
-        let unusable = SigningFault::Unusable {
+        let unusable = SigningError::Unusable {
             secret: secret(),
             entry: "signing.key",
             problem: "p".to_owned(),
         };
-        let forbidden = SigningFault::CannotMake {
+        let forbidden = SigningError::CannotMake {
             secret: secret(),
             problem: "p".to_owned(),
         };
         for (signing, expected) in [
             (Ok(key.clone()), "True/False/False Succeeded 300s"),
             (
-                Err(SigningFault::SecretNotFound(secret())),
+                Err(SigningError::SecretNotFound(secret())),
                 "False/False/True SecretNotFound 10s",
             ),
             (
-                Err(SigningFault::KeyNotFound(secret())),
+                Err(SigningError::KeyNotFound(secret())),
                 "False/False/True SecretMalformed 10s",
             ),
             (Err(unusable), "False/False/True SecretMalformed 10s"),
             (Err(forbidden), "False/False/True CommitConfigInvalid 10s"),
         ] {
-            let mut look = observed(Ok(Ok(())));
+            let mut ls_remote = observed(Ok(Ok(())));
             // What an earlier key left behind.
-            look.object = Arc::new(provider(json!({"status": {"signingPublicKey": "old"}})));
+            ls_remote.object = Arc::new(provider(json!({"status": {"signingPublicKey": "old"}})));
             let published = signing.as_ref().ok().cloned();
-            look.signing = Some(signing);
-            assert_eq!(summary(&look), expected);
-            let status = decide(&look, STEADY, CONVERGING).status;
+            ls_remote.signing = Some(signing);
+            assert_eq!(summary(&ls_remote), expected);
+            let status = decide(&ls_remote, STEADY, CONVERGING).status;
             assert_eq!(status.signing_public_key, published);
         }
     }
 
     #[test]
     fn a_request_is_answered() {
-        let mut look = observed(Ok(Ok(())));
-        look.request = Some("now".to_owned());
-        let status = decide(&look, STEADY, CONVERGING).status;
+        let mut ls_remote = observed(Ok(Ok(())));
+        ls_remote.request = Some("now".to_owned());
+        let status = decide(&ls_remote, STEADY, CONVERGING).status;
         assert_eq!(status.last_handled_reconcile_at.as_deref(), Some("now"));
         assert_eq!(status.observed_generation, Some(3));
     }

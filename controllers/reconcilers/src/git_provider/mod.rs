@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::proof::Proof;
 use crate::signing::KnownKey;
 
@@ -28,7 +28,11 @@ impl Kind for GitProviders {
     const NAME: &'static str = "GitProvider";
     type Memory = Memory;
 
-    async fn reconcile(&self, place: &Place, memory: &mut Memory) -> Result<Next, Failure> {
+    async fn reconcile(
+        &self,
+        place: &NamespacedName,
+        memory: &mut Memory,
+    ) -> Result<Next, Failure> {
         let Some(object) = place.find(&self.0.stores.git_providers) else {
             return Ok(Next::Forget);
         };

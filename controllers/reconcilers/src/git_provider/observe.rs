@@ -8,10 +8,10 @@ use model::Millis;
 use super::Memory;
 use crate::context::{Context, fresh_request};
 use crate::failure::Failure;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::proof::Proof;
-use crate::remote_access::{self, AccessFault, Ask};
-use crate::signing::{self, SigningFault};
+use crate::remote_access::{self, AccessError, Ask};
+use crate::signing::{self, SigningError};
 
 /// Everything that the decision needs.
 #[derive(Debug)]
@@ -19,16 +19,16 @@ pub(super) struct Observed {
     pub(super) object: Arc<GitProvider>,
     pub(super) now: Millis,
     /// What the server said, or why it could not be asked.
-    pub(super) proof: Result<Proof, AccessFault>,
+    pub(super) proof: Result<Proof, AccessError>,
     /// The public half of the key that commits are signed with, or why there is none; `None` when they are not signed.
-    pub(super) signing: Option<Result<String, SigningFault>>,
+    pub(super) signing: Option<Result<String, SigningError>>,
     /// A request for a fresh look that this look answers.
     pub(super) request: Option<String>,
 }
 
 pub(super) async fn observe(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     object: Arc<GitProvider>,
     memory: &mut Memory,
 ) -> Result<Observed, Failure> {
@@ -45,7 +45,10 @@ pub(super) async fn observe(
         }
         Ok(access) => {
             let asked = request.is_some();
-            Ok(remote_access::prove(context, &access, Ask::Look, asked, &mut memory.proof).await)
+            Ok(
+                remote_access::prove(context, &access, Ask::LsRemote, asked, &mut memory.proof)
+                    .await,
+            )
         }
     };
     let signing = signing::prepare(context, place, &object, &mut memory.signing).await?;

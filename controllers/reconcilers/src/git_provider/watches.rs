@@ -3,10 +3,10 @@
 use crds::GitProvider;
 
 use crate::follow::Change;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::routes::owner_changed;
 
-pub(crate) fn on_self(change: &Change<GitProvider>) -> Option<Place> {
+pub(crate) fn on_self(change: &Change<GitProvider>) -> Option<NamespacedName> {
     let object = change.object().filter(|_| owner_changed(change))?;
-    Place::of(object.as_ref())
+    NamespacedName::of(object.as_ref())
 }

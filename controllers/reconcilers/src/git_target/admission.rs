@@ -14,13 +14,13 @@ use super::config;
 use super::observe::{Candidate, Observed};
 use crate::convert::grants;
 use crate::kube_provider::route;
-use crate::place::{Place, created_at, is_leaving, uid};
+use crate::place::{NamespacedName, created_at, is_leaving, uid};
 use crate::watch_rule::selection::{self, SourceAccess};
 
 /// What a target that both grants admit refers to.
 struct Admitted<'a> {
-    branch: &'a Place,
-    provider: (&'a Place, &'a KubeProvider),
+    branch: &'a NamespacedName,
+    provider: (&'a NamespacedName, &'a KubeProvider),
     access: SourceAccess,
 }
 
@@ -62,8 +62,9 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
         .rules
         .iter()
         .filter(|rule| !is_leaving(rule.as_ref()));
-    let rules = rules
-        .filter_map(|rule| selection::declaration(&Place::of(rule.as_ref())?, rule, &access).ok());
+    let rules = rules.filter_map(|rule| {
+        selection::declaration(&NamespacedName::of(rule.as_ref())?, rule, &access).ok()
+    });
     let rules: Vec<RuleDeclaration> = rules.collect();
     if config.serialize_namespace == Some(false) {
         config.source_namespaces = namespaces(&rules);

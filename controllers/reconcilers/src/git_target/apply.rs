@@ -26,9 +26,11 @@ pub(super) async fn apply(
     let api: Api<crds::GitTarget> = context.api(&observed.subject.place);
     let outcome = status::write(&api, object, &before, &decision.status).await?;
     if outcome == Outcome::Written {
-        context
-            .herald
-            .ready_changed(object, &before.conditions, &decision.status.conditions);
+        context.event_recorder.ready_changed(
+            object,
+            &before.conditions,
+            &decision.status.conditions,
+        );
     }
     // What may be mirrored does not wait for a status that could not be written.
     bring_about(context, observed, &decision, memory).await?;
@@ -56,13 +58,13 @@ async fn bring_about(
             memory.order = None;
         }
     }
-    if let (true, Some(order)) = (decision.look, &memory.order) {
-        context.fleet.look(&order.branch).await?;
+    if let (true, Some(order)) = (decision.ls_remote, &memory.order) {
+        context.fleet.refresh(&order.branch).await?;
         context.fleet.resync(&observed.key, None).await?;
     }
     memory
         .resynced
-        .retain(|_, asked| observed.now < *asked + super::decide::RESYNC_PATIENCE);
+        .retain(|_, asked| observed.now < *asked + super::decide::RESYNC_TIMEOUT);
     for collection in &decision.resync {
         context
             .fleet

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use branch::message_text::{Sources, Wording};
+use branch::commit_message::{MessageTemplates, Sources};
 use branch::{CommitWindow, TargetConfig};
 use crds::GitTarget;
 use crds::git_target::PruneMode;
@@ -22,9 +22,9 @@ pub(super) fn read(
     sensitivity: &Sensitivity,
 ) -> Result<TargetConfig, Vec<String>> {
     let mut problems = Vec::new();
-    let wording = Wording::read(&templates(target)).unwrap_or_else(|found| {
+    let wording = MessageTemplates::read(&templates(target)).unwrap_or_else(|found| {
         problems.extend(found.iter().map(ToString::to_string));
-        Wording::default()
+        MessageTemplates::default()
     });
     let placement = placement(target, sensitivity).unwrap_or_else(|found| {
         problems.extend(found.iter().map(ToString::to_string));

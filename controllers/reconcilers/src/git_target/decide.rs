@@ -18,7 +18,7 @@ use crate::place::is_leaving;
 use crate::settings::Settings;
 
 /// How long a fresh snapshot of a collection is given before it is asked for again.
-pub(super) const RESYNC_PATIENCE: Millis = 30_000;
+pub(super) const RESYNC_TIMEOUT: Millis = 30_000;
 
 /// What follows.
 #[derive(Debug, PartialEq)]
@@ -29,7 +29,7 @@ pub(super) struct Decision {
     /// Collections of which a fresh snapshot is needed.
     pub(super) resync: Vec<Collection>,
     /// Whether a person asked for a fresh look at the folder.
-    pub(super) look: bool,
+    pub(super) ls_remote: bool,
     pub(super) next: Duration,
 }
 
@@ -60,21 +60,21 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         None => Mirror::Unchanged,
     };
     let rules = admitted.as_ref().map_or(0, |order| order.rules.len());
-    let set = judge(observed, problem, encryption, rules, &mirror);
+    let set = evaluate(observed, problem, encryption, rules, &mirror);
     let summary = set.summary();
     let status = status(observed, &set);
     let due = |collection: &&Collection| {
         observed
             .resynced
             .get(*collection)
-            .is_none_or(|asked| observed.now >= asked + RESYNC_PATIENCE)
+            .is_none_or(|asked| observed.now >= asked + RESYNC_TIMEOUT)
     };
     let wanted = gates::target_view(observed)
         .map(|view| view.resync_needed.as_slice())
         .unwrap_or_default();
     Decision {
         status,
-        look: observed.request.is_some() && mirror == Mirror::Unchanged && order.is_some(),
+        ls_remote: observed.request.is_some() && mirror == Mirror::Unchanged && order.is_some(),
         resync: wanted.iter().filter(due).cloned().collect(),
         mirror,
         next: match summary {
@@ -104,7 +104,7 @@ fn start_or_keep(observed: &Observed, order: &MirrorOrder) -> Mirror {
     }
 }
 
-fn judge(
+fn evaluate(
     observed: &Observed,
     problem: Option<TargetProblem>,
     encryption: policy::EncryptionGate,

@@ -24,7 +24,7 @@ use self::encryption::Prepared;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::{self, Place};
+use crate::place::{self, NamespacedName};
 
 /// Reconciles GitTargets.
 pub(crate) struct GitTargets(pub(crate) Arc<Context>);
@@ -48,7 +48,11 @@ impl Kind for GitTargets {
     const NAME: &'static str = "GitTarget";
     type Memory = Memory;
 
-    async fn reconcile(&self, place: &Place, memory: &mut Memory) -> Result<Next, Failure> {
+    async fn reconcile(
+        &self,
+        place: &NamespacedName,
+        memory: &mut Memory,
+    ) -> Result<Next, Failure> {
         let Some(object) = place.find(&self.0.stores.git_targets) else {
             self.0.fleet.withdraw(&TargetKey::from(place)).await?;
             return Ok(Next::Forget);
@@ -78,7 +82,7 @@ impl Kind for GitTargets {
 
 impl GitTargets {
     /// Says in the log now and then what a person still has to do about the keys.
-    fn remind(&self, place: &Place, encryption: &Prepared, memory: &mut Memory) {
+    fn remind(&self, place: &NamespacedName, encryption: &Prepared, memory: &mut Memory) {
         let Some(reminder) = &encryption.reminder else {
             return;
         };
@@ -93,7 +97,7 @@ impl GitTargets {
     /// A new object of an old name inherits nothing: neither watches nor what is known of the folder.
     async fn begin_anew(
         &self,
-        place: &Place,
+        place: &NamespacedName,
         uid: Option<Uid>,
         memory: &mut Memory,
     ) -> Result<(), Failure> {

@@ -13,7 +13,7 @@ use super::Memory;
 use super::encryption::Prepared;
 use crate::context::{Context, fresh_request, git_branch_of, kube_provider_of};
 use crate::convert::grants;
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// Everything that the decision needs.
 pub(super) struct Observed {
@@ -43,18 +43,18 @@ pub(super) struct Observed {
 /// A GitTarget with what decides whether it is admitted.
 #[derive(Clone)]
 pub(super) struct Candidate {
-    pub(super) place: Place,
+    pub(super) place: NamespacedName,
     pub(super) object: Arc<GitTarget>,
-    pub(super) branch_place: Option<Place>,
+    pub(super) branch_place: Option<NamespacedName>,
     pub(super) branch: Option<Arc<GitBranch>>,
-    pub(super) provider_place: Option<Place>,
+    pub(super) provider_place: Option<NamespacedName>,
     pub(super) provider: Option<Arc<KubeProvider>>,
     pub(super) consumer: Consumer,
 }
 
 pub(super) fn observe(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     object: Arc<GitTarget>,
     encryption: Prepared,
     memory: &Memory,
@@ -71,7 +71,7 @@ pub(super) fn observe(
         .iter()
         .flat_map(|branch| stores.targets_on(branch));
     let siblings = siblings.filter_map(|sibling| {
-        let place = Place::of(sibling.as_ref())?;
+        let place = NamespacedName::of(sibling.as_ref())?;
         Some(candidate(context, &place, sibling))
     });
     let directory = context.fleet.directory().now();
@@ -99,7 +99,7 @@ pub(super) fn observe(
     }
 }
 
-fn candidate(context: &Context, place: &Place, object: Arc<GitTarget>) -> Candidate {
+fn candidate(context: &Context, place: &NamespacedName, object: Arc<GitTarget>) -> Candidate {
     let stores = &context.stores;
     let branch_place = git_branch_of(&object);
     let provider_place = kube_provider_of(&object);

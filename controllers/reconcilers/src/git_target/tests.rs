@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use board::{
     ApiHealth, BranchView, CollectionProgress, FolderState, IntakeState, JournalState, LayoutView,
-    Publication, PublicationFault, RuleResolution, SourceView, StreamState, StreamView,
+    Publication, PublicationErrorKind, RuleResolution, SourceView, StreamState, StreamView,
     TargetStreams, TargetView,
 };
 use crds::{GitBranch, GitTarget, KubeProvider, WatchRule};
@@ -60,7 +60,7 @@ fn rule() -> Arc<WatchRule> {
 }
 
 fn candidate(object: Arc<GitTarget>) -> Candidate {
-    let at = crate::place::Place::of(object.as_ref()).unwrap();
+    let at = crate::place::NamespacedName::of(object.as_ref()).unwrap();
     Candidate {
         branch_place: Some(place("team-a/live")),
         branch: Some(branch(json!([{"consumerNamespaces": {"from": "All"}}]))),
@@ -339,7 +339,7 @@ fn only_an_admitted_older_target_takes_the_folder() {
 fn an_outage_is_progress_and_keeps_the_mirror() {
     let failing = Publication::Failing {
         since: NOW - 60_000,
-        fault: PublicationFault::Unreachable,
+        fault: PublicationErrorKind::Unreachable,
         message: "the host cannot be reached".to_owned(),
         attempts: 2,
         retry_at: NOW + 20_000,
@@ -553,7 +553,7 @@ fn a_request_for_a_fresh_look_is_answered_and_acted_on() {
         ..running()
     };
     let decision = decision(&observed);
-    assert!(decision.look);
+    assert!(decision.ls_remote);
     assert_eq!(
         decision.status.last_handled_reconcile_at.as_deref(),
         Some("today")
@@ -657,7 +657,7 @@ fn b077_where_documents_carry_no_namespace_the_branch_writer_is_told_of_all_that
 }
 
 /// A target whose encryption is known, under a stamp.
-fn sealing(stamp: &str) -> Prepared {
+fn encryption_context(stamp: &str) -> Prepared {
     let message = "sensitive objects are encrypted for one recipient".to_owned();
     Prepared {
         gate: EncryptionGate::Ready { message },
@@ -672,7 +672,7 @@ fn sealing(stamp: &str) -> Prepared {
 #[test]
 fn d22b_other_keys_are_another_order_and_the_branch_writer_is_told_by_their_stamp() {
     let observed = Observed {
-        encryption: sealing("for a"),
+        encryption: encryption_context("for a"),
         ..running()
     };
     assert_eq!(shown(&observed, "EncryptionConfigured"), "True Succeeded");
@@ -686,7 +686,7 @@ fn d22b_other_keys_are_another_order_and_the_branch_writer_is_told_by_their_stam
     };
     assert_eq!(decision(&answered).mirror, Mirror::Unchanged);
     let rotated = Observed {
-        encryption: sealing("for b"),
+        encryption: encryption_context("for b"),
         ..answered
     };
     assert!(matches!(decision(&rotated).mirror, Mirror::Start(_)));

@@ -8,11 +8,11 @@ use crds::{GitBranch, GitTarget, KubeProvider, WatchRule};
 use crate::context::{Stores, git_branch_of, git_target_of, places};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::routes::owner_changed;
 
 /// A target that comes or goes may free or take a folder of the others on its branch.
-pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<NamespacedName> {
     if !owner_changed(change) {
         return Vec::new();
     }
@@ -22,10 +22,10 @@ pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<
     let siblings = git_branch_of(object)
         .map(|branch| places(stores.targets_on(&branch)))
         .unwrap_or_default();
-    with_own(siblings, Place::of(object.as_ref()))
+    with_own(siblings, NamespacedName::of(object.as_ref()))
 }
 
-pub(crate) fn on_git_branch(change: &Change<GitBranch>, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_git_branch(change: &Change<GitBranch>, stores: &Stores) -> Vec<NamespacedName> {
     let ready = change.differs(|branch| {
         let status = branch.status.as_ref();
         status
@@ -34,14 +34,17 @@ pub(crate) fn on_git_branch(change: &Change<GitBranch>, stores: &Stores) -> Vec<
     });
     let place = change
         .object()
-        .and_then(|branch| Place::of(branch.as_ref()));
+        .and_then(|branch| NamespacedName::of(branch.as_ref()));
     match place {
         Some(place) if ready || owner_changed(change) => places(stores.targets_on(&place)),
         _ => Vec::new(),
     }
 }
 
-pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_kube_provider(
+    change: &Change<KubeProvider>,
+    stores: &Stores,
+) -> Vec<NamespacedName> {
     let ready = change.differs(|provider| {
         let status = provider.status.as_ref();
         status
@@ -50,7 +53,7 @@ pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -
     });
     let place = change
         .object()
-        .and_then(|provider| Place::of(provider.as_ref()));
+        .and_then(|provider| NamespacedName::of(provider.as_ref()));
     match place {
         Some(place) if ready || owner_changed(change) => places(stores.targets_through(&place)),
         _ => Vec::new(),
@@ -58,13 +61,13 @@ pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -
 }
 
 /// Labels admit targets of the namespace, and an admitted target may take a folder from another namespace's.
-pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
     let inside = stores
         .git_targets
         .state_filter(|target| target.metadata.namespace.as_deref() == Some(name));
-    let mut all: BTreeSet<Place> = BTreeSet::new();
+    let mut all: BTreeSet<NamespacedName> = BTreeSet::new();
     for target in inside {
-        all.extend(Place::of(target.as_ref()));
+        all.extend(NamespacedName::of(target.as_ref()));
         if let Some(branch) = git_branch_of(&target) {
             all.extend(places(stores.targets_on(&branch)));
         }
@@ -73,12 +76,13 @@ pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<Place> {
 }
 
 /// A reference may change, so the target that lost the rule is woken too.
-pub(crate) fn on_watch_rule(change: &Change<WatchRule>) -> Vec<Place> {
+pub(crate) fn on_watch_rule(change: &Change<WatchRule>) -> Vec<NamespacedName> {
     if !owner_changed(change) {
         return Vec::new();
     }
     let versions = change.before.iter().chain(&change.after);
-    let targets: BTreeSet<Place> = versions.filter_map(|rule| git_target_of(rule)).collect();
+    let targets: BTreeSet<NamespacedName> =
+        versions.filter_map(|rule| git_target_of(rule)).collect();
     targets.into_iter().collect()
 }
 
@@ -93,7 +97,7 @@ fn own_ready(
     )
 }
 
-fn with_own(mut places: Vec<Place>, own: Option<Place>) -> Vec<Place> {
+fn with_own(mut places: Vec<NamespacedName>, own: Option<NamespacedName>) -> Vec<NamespacedName> {
     places.extend(own);
     places.sort();
     places.dedup();

@@ -5,7 +5,7 @@ use kube::Api;
 
 use super::Memory;
 use super::decide::Decision;
-use super::kubeconfig::KubeConfigFault;
+use super::kubeconfig::KubeConfigError;
 use super::observe::{Connection, Observed};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -26,7 +26,7 @@ pub(super) async fn prepare_client(observed: &mut Observed, memory: &Memory) {
     match kube_access::client(config.as_ref().clone()).await {
         Ok(made) => *client = Some(made),
         Err(problem) => {
-            observed.connection = Connection::Unusable(KubeConfigFault::Invalid(problem));
+            observed.connection = Connection::Unusable(KubeConfigError::Invalid(problem));
         }
     }
 }
@@ -50,9 +50,11 @@ pub(super) async fn apply(
     }
     match outcome {
         Outcome::Written => {
-            context
-                .herald
-                .ready_changed(object, &before.conditions, &decision.status.conditions);
+            context.event_recorder.ready_changed(
+                object,
+                &before.conditions,
+                &decision.status.conditions,
+            );
         }
         Outcome::Unchanged => {}
         Outcome::Outdated => return Ok(Next::After(status::AFTER_OUTDATED)),

@@ -8,7 +8,7 @@ use crate::settings::KubeConfigPolicy;
 
 /// Why a kubeconfig is not used. No text holds anything of its content but the names of fields.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum KubeConfigFault {
+pub(crate) enum KubeConfigError {
     #[error("Secret {0} does not exist; create it, and it is found by itself")]
     SecretNotFound(String),
     #[error("Secret {secret} has no key {keys}; put the kubeconfig there")]
@@ -27,7 +27,7 @@ pub(crate) enum KubeConfigFault {
     FileReferenceNotAllowed(&'static str),
 }
 
-impl KubeConfigFault {
+impl KubeConfigError {
     /// Returns the reason of `Validated`.
     pub(crate) fn reason(&self) -> Reason {
         match self {
@@ -45,42 +45,42 @@ impl KubeConfigFault {
 pub(crate) fn check(
     content: &[u8],
     policy: KubeConfigPolicy,
-) -> Result<Kubeconfig, KubeConfigFault> {
+) -> Result<Kubeconfig, KubeConfigError> {
     let text =
-        std::str::from_utf8(content).map_err(|_| KubeConfigFault::Invalid("it is not text"))?;
+        std::str::from_utf8(content).map_err(|_| KubeConfigError::Invalid("it is not text"))?;
     let parsed = Kubeconfig::from_yaml(text);
     let config =
-        parsed.map_err(|_| KubeConfigFault::Invalid("it does not parse as a kubeconfig"))?;
+        parsed.map_err(|_| KubeConfigError::Invalid("it does not parse as a kubeconfig"))?;
     let (cluster, user) = in_use(&config)?;
     if let Some(field) = file_reference(cluster, user) {
-        return Err(KubeConfigFault::FileReferenceNotAllowed(field));
+        return Err(KubeConfigError::FileReferenceNotAllowed(field));
     }
     if let Some(field) = user.and_then(program)
         && !policy.allow_exec
     {
-        return Err(KubeConfigFault::ExecNotAllowed(field));
+        return Err(KubeConfigError::ExecNotAllowed(field));
     }
     if cluster.insecure_skip_tls_verify == Some(true) && !policy.allow_insecure_tls {
-        return Err(KubeConfigFault::InsecureTlsNotAllowed);
+        return Err(KubeConfigError::InsecureTlsNotAllowed);
     }
     if kube_access::names_a_proxy(cluster) {
-        return Err(KubeConfigFault::Invalid(kube_access::NAMES_A_PROXY));
+        return Err(KubeConfigError::Invalid(kube_access::NAMES_A_PROXY));
     }
     if cluster.server.as_deref().is_none_or(str::is_empty) {
-        return Err(KubeConfigFault::Invalid("its cluster has no server"));
+        return Err(KubeConfigError::Invalid("its cluster has no server"));
     }
     Ok(config)
 }
 
 /// Finds the cluster and the user that `current-context` names.
-fn in_use(config: &Kubeconfig) -> Result<(&Cluster, Option<&AuthInfo>), KubeConfigFault> {
+fn in_use(config: &Kubeconfig) -> Result<(&Cluster, Option<&AuthInfo>), KubeConfigError> {
     let current = config.current_context.as_deref().unwrap_or_default();
     let context = config
         .contexts
         .iter()
         .find(|context| context.name == current);
     let context = context.and_then(|context| context.context.as_ref());
-    let context = context.ok_or(KubeConfigFault::Invalid(
+    let context = context.ok_or(KubeConfigError::Invalid(
         "its current-context names no context",
     ))?;
     let cluster = config
@@ -88,12 +88,12 @@ fn in_use(config: &Kubeconfig) -> Result<(&Cluster, Option<&AuthInfo>), KubeConf
         .iter()
         .find(|cluster| cluster.name == context.cluster);
     let cluster = cluster.and_then(|cluster| cluster.cluster.as_ref());
-    let cluster = cluster.ok_or(KubeConfigFault::Invalid("its context names no cluster"))?;
+    let cluster = cluster.ok_or(KubeConfigError::Invalid("its context names no cluster"))?;
     let Some(name) = context.user.as_deref().filter(|name| !name.is_empty()) else {
         return Ok((cluster, None));
     };
     let user = config.auth_infos.iter().find(|user| user.name == name);
-    let user = user.ok_or(KubeConfigFault::Invalid("its context names no user"))?;
+    let user = user.ok_or(KubeConfigError::Invalid("its context names no user"))?;
     Ok((cluster, user.auth_info.as_ref()))
 }
 

@@ -16,7 +16,7 @@ use model::KubeProviderKey;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// Reconciles KubeProviders.
 pub(crate) struct KubeProviders(pub(crate) Arc<Context>);
@@ -32,7 +32,11 @@ impl Kind for KubeProviders {
     const NAME: &'static str = "KubeProvider";
     type Memory = Memory;
 
-    async fn reconcile(&self, place: &Place, memory: &mut Memory) -> Result<Next, Failure> {
+    async fn reconcile(
+        &self,
+        place: &NamespacedName,
+        memory: &mut Memory,
+    ) -> Result<Next, Failure> {
         let Some(object) = place.find(&self.0.stores.kube_providers) else {
             self.0
                 .fleet

@@ -8,14 +8,14 @@ use kube::config::Kubeconfig;
 use kube::{Client, ResourceExt};
 use model::{KubeProviderKey, Millis};
 
-use super::kubeconfig::{self, KubeConfigFault};
+use super::kubeconfig::{self, KubeConfigError};
 use crate::context::{Context, fresh_request};
 use crate::failure::Failure;
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// Everything that the decision needs.
 pub(super) struct Observed {
-    pub(super) place: Place,
+    pub(super) place: NamespacedName,
     pub(super) key: KubeProviderKey,
     pub(super) object: Arc<KubeProvider>,
     /// Every provider of the control cluster: any of them may carry the same route.
@@ -36,7 +36,7 @@ pub(super) enum Connection {
         client: Option<Client>,
     },
     /// Not at all.
-    Unusable(KubeConfigFault),
+    Unusable(KubeConfigError),
 }
 
 impl Connection {
@@ -51,7 +51,7 @@ impl Connection {
 
 pub(super) async fn observe(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     object: Arc<KubeProvider>,
 ) -> Result<Observed, Failure> {
     let handled = object
@@ -71,7 +71,7 @@ pub(super) async fn observe(
 
 async fn connection(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     object: &KubeProvider,
 ) -> Result<Connection, Failure> {
     // A provider that is deleted and made again is a new connection, so its own incarnation counts too.
@@ -79,8 +79,8 @@ async fn connection(
     let Some(reference) = &object.spec.secret_ref else {
         return Ok(Connection::InCluster { stamp: own });
     };
-    let missing = || Connection::Unusable(KubeConfigFault::SecretNotFound(reference.name.clone()));
-    let Some(at) = Place::named(place.namespace.as_str(), &reference.name) else {
+    let missing = || Connection::Unusable(KubeConfigError::SecretNotFound(reference.name.clone()));
+    let Some(at) = NamespacedName::named(place.namespace.as_str(), &reference.name) else {
         return Ok(missing());
     };
     let Some(secret) = context.secret(&at).await? else {
@@ -105,9 +105,9 @@ async fn connection(
 /// Finds the kubeconfig in the Secret: under the key that is named, else `value`, then `value.yaml`.
 fn content<'a>(
     secret: &'a Secret,
-    at: &Place,
+    at: &NamespacedName,
     key: Option<&str>,
-) -> Result<&'a [u8], KubeConfigFault> {
+) -> Result<&'a [u8], KubeConfigError> {
     let keys: Vec<&str> = match key.filter(|key| !key.is_empty()) {
         Some(key) => vec![key],
         None => vec!["value", "value.yaml"],
@@ -116,7 +116,7 @@ fn content<'a>(
     let found = keys.iter().find_map(|key| data?.get(*key));
     found
         .map(|content| content.0.as_slice())
-        .ok_or_else(|| KubeConfigFault::KeyNotFound {
+        .ok_or_else(|| KubeConfigError::KeyNotFound {
             secret: at.to_string(),
             keys: keys.join(" or "),
         })
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn the_key_is_the_named_one_or_one_of_the_two_usual_ones() {
-        let at = Place::named("ns", "s").unwrap();
+        let at = NamespacedName::named("ns", "s").unwrap();
         let mut secret = Secret::default();
         let entries = [("value.yaml", "b"), ("mine", "c")];
         let entries =

@@ -4,10 +4,13 @@ use crds::KubeProvider;
 use model::{KubeProviderKey, Namespace};
 use policy::{AuditRoute, RouteCarrier, RouteTooLong};
 
-use crate::place::{Place, created_at, is_leaving, uid};
+use crate::place::{NamespacedName, created_at, is_leaving, uid};
 
 /// Returns the route that a provider joins.
-pub(crate) fn of(place: &Place, provider: &KubeProvider) -> Result<AuditRoute, RouteTooLong> {
+pub(crate) fn of(
+    place: &NamespacedName,
+    provider: &KubeProvider,
+) -> Result<AuditRoute, RouteTooLong> {
     let named = provider
         .spec
         .attribution
@@ -18,7 +21,7 @@ pub(crate) fn of(place: &Place, provider: &KubeProvider) -> Result<AuditRoute, R
 
 /// Returns the namespace that holds the provider's route when it is another one than its own.
 pub(crate) fn held_elsewhere<'a>(
-    place: &Place,
+    place: &NamespacedName,
     route: &AuditRoute,
     providers: impl IntoIterator<Item = &'a KubeProvider>,
 ) -> Option<Namespace> {
@@ -26,7 +29,7 @@ pub(crate) fn held_elsewhere<'a>(
         .into_iter()
         .filter(|provider| !is_leaving(*provider))
         .filter_map(|provider| {
-            let carrier = Place::of(provider)?;
+            let carrier = NamespacedName::of(provider)?;
             let carries = of(&carrier, provider).is_ok_and(|carried| carried == *route);
             carries.then_some(RouteCarrier {
                 provider: KubeProviderKey::from(&carrier),

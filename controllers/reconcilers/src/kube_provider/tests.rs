@@ -7,9 +7,9 @@ use repository::{Limits, ProxyPolicy};
 use serde_json::{Value, json};
 
 use super::decide::decide;
-use super::kubeconfig::KubeConfigFault;
+use super::kubeconfig::KubeConfigError;
 use super::observe::{Connection, Observed};
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::settings::{KubeConfigPolicy, Settings};
 
 fn settings(consent: &str) -> Settings {
@@ -48,7 +48,7 @@ fn observed(
     others: &[&Arc<KubeProvider>],
     connection: Connection,
 ) -> Observed {
-    let place = Place::of(object.as_ref()).unwrap();
+    let place = NamespacedName::of(object.as_ref()).unwrap();
     Observed {
         key: (&place).into(),
         place,
@@ -92,9 +92,9 @@ const NEW: &str = "2026-02-01T00:00:00Z";
 #[test]
 fn the_operators_own_identity_takes_the_installers_consent() {
     let local = provider("platform", None, OLD);
-    let look = observed(&local, &[], in_cluster());
+    let ls_remote = observed(&local, &[], in_cluster());
     assert_eq!(
-        outcome(&look, "platform/local"),
+        outcome(&ls_remote, "platform/local"),
         expect("True=InCluster", "True=Succeeded", true)
     );
     let refused = expect(
@@ -102,26 +102,26 @@ fn the_operators_own_identity_takes_the_installers_consent() {
         "False=InClusterNotAuthorized",
         false,
     );
-    assert_eq!(outcome(&look, "platform/other"), refused);
-    assert_eq!(outcome(&look, ""), refused);
+    assert_eq!(outcome(&ls_remote, "platform/other"), refused);
+    assert_eq!(outcome(&ls_remote, ""), refused);
 }
 
 #[test]
 fn an_unusable_kubeconfig_says_what_it_does() {
     let local = provider("platform", None, OLD);
-    let fault = KubeConfigFault::InsecureTlsNotAllowed;
-    let look = observed(&local, &[], Connection::Unusable(fault));
+    let fault = KubeConfigError::InsecureTlsNotAllowed;
+    let ls_remote = observed(&local, &[], Connection::Unusable(fault));
     let reason = "False=KubeConfigInsecureTLSNotAllowed";
-    assert_eq!(outcome(&look, ""), expect(reason, reason, false));
+    assert_eq!(outcome(&ls_remote, ""), expect(reason, reason, false));
 }
 
 #[test]
 fn a_route_of_another_namespace_refuses_and_leaves_validated_alone() {
     let old = provider("a", Some("shared"), OLD);
     let new = provider("b", Some("shared"), NEW);
-    let look = observed(&new, &[&old], in_cluster());
+    let ls_remote = observed(&new, &[&old], in_cluster());
     assert_eq!(
-        outcome(&look, "b/local"),
+        outcome(&ls_remote, "b/local"),
         expect("True=InCluster", "False=AuditRouteConflict", false)
     );
     let holder = observed(&old, &[&new], in_cluster());
@@ -135,9 +135,9 @@ fn a_route_of_another_namespace_refuses_and_leaves_validated_alone() {
 fn a_default_route_belongs_to_its_own_provider_however_young() {
     let squatter = provider("evil", Some("platform.local"), OLD);
     let own = provider("platform", None, NEW);
-    let look = observed(&own, &[&squatter], in_cluster());
-    assert_eq!(outcome(&look, "platform/local").1, "True=Succeeded");
-    let status = decide(&look, &settings("platform/local")).status;
+    let ls_remote = observed(&own, &[&squatter], in_cluster());
+    assert_eq!(outcome(&ls_remote, "platform/local").1, "True=Succeeded");
+    let status = decide(&ls_remote, &settings("platform/local")).status;
     assert_eq!(status.audit_route.as_deref(), Some("platform.local"));
     let other = observed(&squatter, &[&own], in_cluster());
     assert_eq!(outcome(&other, "evil/local").1, "False=AuditRouteConflict");

@@ -7,15 +7,18 @@ use crds::KubeProvider;
 use super::route;
 use crate::context::Stores;
 use crate::follow::Change;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::routes::owner_changed;
 
-pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_kube_provider(
+    change: &Change<KubeProvider>,
+    stores: &Stores,
+) -> Vec<NamespacedName> {
     if !owner_changed(change) {
         return Vec::new();
     }
     let of = |provider: &KubeProvider| {
-        let place = Place::of(provider)?;
+        let place = NamespacedName::of(provider)?;
         route::of(&place, provider).ok()
     };
     let versions = change.before.iter().chain(&change.after);
@@ -25,10 +28,10 @@ pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -
         .state_filter(|provider| of(provider).is_some_and(|route| routes.contains(&route)));
     let sharing = sharing
         .iter()
-        .filter_map(|provider| Place::of(provider.as_ref()));
+        .filter_map(|provider| NamespacedName::of(provider.as_ref()));
     let own = change
         .object()
-        .and_then(|provider| Place::of(provider.as_ref()));
+        .and_then(|provider| NamespacedName::of(provider.as_ref()));
     sharing
         .chain(own)
         .collect::<BTreeSet<_>>()

@@ -9,7 +9,7 @@ use kube::api::ObjectMeta;
 use model::Secret as Hidden;
 use repository::{NewSigningKey, SigningKey, SigningKeyError};
 
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// The entry with the private key.
 pub(super) const KEY: &str = "signing.key";
@@ -44,7 +44,7 @@ pub(super) fn read(secret: &Secret) -> Result<Option<SigningKey>, (&'static str,
 }
 
 /// Returns a Secret without entries.
-pub(super) fn empty(place: &Place) -> Secret {
+pub(super) fn empty(place: &NamespacedName) -> Secret {
     Secret {
         metadata: ObjectMeta {
             name: Some(place.name.to_string()),

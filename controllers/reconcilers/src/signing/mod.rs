@@ -19,7 +19,7 @@ use repository::SigningKeyError;
 
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::place::{Place, is_leaving};
+use crate::place::{NamespacedName, is_leaving};
 
 /// How long a branch writer waits for its Secret before it goes on with the key that it knows.
 const LONGEST_READ: Duration = Duration::from_secs(10);
@@ -35,41 +35,44 @@ pub(crate) struct KnownKey {
 
 /// Why commits cannot be signed. The texts show nothing of a key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum SigningFault {
+pub(crate) enum SigningError {
     #[error("spec.commit.signing.secretRef names nothing that can exist; correct the name")]
     BadReference,
     #[error(
         "commits are to be signed and Secret {0} does not exist; create it with an entry signing.key, or set \
          spec.commit.signing.generateWhenMissing"
     )]
-    SecretNotFound(Place),
+    SecretNotFound(NamespacedName),
     #[error(
         "commits are to be signed and Secret {0} has no entry signing.key; add a private key, or set \
          spec.commit.signing.generateWhenMissing"
     )]
-    KeyNotFound(Place),
+    KeyNotFound(NamespacedName),
     #[error(
         "commits are to be signed and the key in entry {entry} of Secret {secret} cannot be used: {problem}"
     )]
     Unusable {
-        secret: Place,
+        secret: NamespacedName,
         entry: &'static str,
         problem: String,
     },
     #[error(
         "no signing key can be made in Secret {secret}: {problem}; allow it, or create the Secret yourself"
     )]
-    CannotMake { secret: Place, problem: String },
+    CannotMake {
+        secret: NamespacedName,
+        problem: String,
+    },
 }
 
 /// Reads the key of a GitProvider, and has one made where there is none and the provider says so. `None` when its commits
 /// are not signed. `known` is the key of the last look.
 pub(crate) async fn prepare(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     provider: &GitProvider,
     known: &mut Option<KnownKey>,
-) -> Result<Option<Result<KnownKey, SigningFault>>, Failure> {
+) -> Result<Option<Result<KnownKey, SigningError>>, Failure> {
     let Some(signing) = provider
         .spec
         .commit
@@ -80,7 +83,7 @@ pub(crate) async fn prepare(
         return Ok(None);
     };
     let Some(secret_place) = secret_of(place, provider) else {
-        return Ok(Some(Err(SigningFault::BadReference)));
+        return Ok(Some(Err(SigningError::BadReference)));
     };
     let secret = context.secret(&secret_place).await?;
     // A Secret that is deleted together with its provider is not made anew.
@@ -101,7 +104,7 @@ pub(crate) async fn prepare(
 /// Describes what the commits of a provider's branches are signed with; `None` leaves them unsigned.
 pub(crate) fn order(
     client: &Client,
-    place: &Place,
+    place: &NamespacedName,
     provider: &GitProvider,
 ) -> Option<BranchSigning> {
     provider.spec.commit.as_ref()?.signing.as_ref()?;
@@ -114,11 +117,11 @@ pub(crate) fn order(
 /// Makes a way to ask for the key of a Secret. The Secret is read each time, so that a key that was changed is used by
 /// the next commit, and one that was taken away by none; only while the API server does not answer, the key that was
 /// read last goes on.
-fn source(client: Client, secret: Option<Place>) -> SigningSource {
+fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
     let runtime = tokio::runtime::Handle::current();
     let known: Arc<ArcSwapOption<KnownKey>> = Arc::default();
     Arc::new(move || {
-        let place = secret.as_ref().ok_or(SigningFault::BadReference);
+        let place = secret.as_ref().ok_or(SigningError::BadReference);
         let place = place.map_err(|fault| fault.to_string())?;
         let before = known.load_full();
         let answer = runtime.block_on(async {
@@ -150,18 +153,18 @@ fn source(client: Client, secret: Option<Place>) -> SigningSource {
 
 /// Reads the key of a Secret, unless it is known from the same version of it.
 async fn read(
-    place: &Place,
+    place: &NamespacedName,
     secret: Option<Secret>,
     known: Option<&KnownKey>,
-) -> Result<KnownKey, SigningFault> {
-    let secret = secret.ok_or_else(|| SigningFault::SecretNotFound(place.clone()))?;
+) -> Result<KnownKey, SigningError> {
+    let secret = secret.ok_or_else(|| SigningError::SecretNotFound(place.clone()))?;
     let version = key_secret::version(&secret);
     if let Some(known) = known.filter(|known| known.version == version) {
         return Ok(known.clone());
     }
     // Off the threads that serve others: a passphrase is slow on purpose.
     let found = tokio::task::spawn_blocking(move || key_secret::read(&secret)).await;
-    let unusable = |entry, problem: String| SigningFault::Unusable {
+    let unusable = |entry, problem: String| SigningError::Unusable {
         secret: place.clone(),
         entry,
         problem,
@@ -171,7 +174,7 @@ async fn read(
             version,
             key: Arc::new(key),
         }),
-        Ok(Ok(None)) => Err(SigningFault::KeyNotFound(place.clone())),
+        Ok(Ok(None)) => Err(SigningError::KeyNotFound(place.clone())),
         Ok(Err((entry, error))) => Err(unusable(entry, error.to_string())),
         Err(_) => Err(unusable(
             key_secret::KEY,
@@ -183,12 +186,12 @@ async fn read(
 /// Creates the Secret, or adds the key to the one that is there, and returns it.
 async fn make(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     secret: Option<Secret>,
-) -> Result<Result<Secret, SigningFault>, Failure> {
+) -> Result<Result<Secret, SigningError>, Failure> {
     let is_new = secret.is_none();
     let secret = secret.unwrap_or_else(|| key_secret::empty(place));
-    let cannot = |problem: String| SigningFault::CannotMake {
+    let cannot = |problem: String| SigningError::CannotMake {
         secret: place.clone(),
         problem,
     };
@@ -218,7 +221,7 @@ async fn make(
     }
 }
 
-fn secret_of(place: &Place, provider: &GitProvider) -> Option<Place> {
+fn secret_of(place: &NamespacedName, provider: &GitProvider) -> Option<NamespacedName> {
     let signing = provider.spec.commit.as_ref()?.signing.as_ref()?;
-    Place::named(place.namespace.as_str(), &signing.secret_ref.name)
+    NamespacedName::named(place.namespace.as_str(), &signing.secret_ref.name)
 }

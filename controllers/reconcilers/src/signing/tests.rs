@@ -3,8 +3,8 @@ use serde_json::json;
 use super::key_secret::{empty, lacks_key, read, with_new_key};
 use super::*;
 
-fn place() -> Place {
-    Place::named("ns", "signing").unwrap()
+fn place() -> NamespacedName {
+    NamespacedName::named("ns", "signing").unwrap()
 }
 
 fn secret(entries: &[(&str, &str)]) -> Secret {
@@ -61,7 +61,7 @@ fn only_a_secret_without_a_key_lacks_one() {
 fn what_is_said_of_a_faulty_key_shows_nothing_of_it() {
     let text = "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2\n-----END OPENSSH PRIVATE KEY-----\n";
     let (entry, error) = read(&secret(&[("signing.key", text)])).unwrap_err();
-    let fault = SigningFault::Unusable {
+    let fault = SigningError::Unusable {
         secret: place(),
         entry,
         problem: error.to_string(),
@@ -92,7 +92,7 @@ async fn a_key_is_opened_once_for_each_version_of_its_secret() {
         .unwrap();
     assert!(!Arc::ptr_eq(&first.key, &newer.key));
     let gone = super::read(&place(), None, Some(&first)).await.unwrap_err();
-    assert_eq!(gone, SigningFault::SecretNotFound(place()));
+    assert_eq!(gone, SigningError::SecretNotFound(place()));
 }
 
 #[test]

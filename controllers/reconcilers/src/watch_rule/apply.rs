@@ -19,9 +19,11 @@ pub(super) async fn apply(
     let api: Api<crds::WatchRule> = context.api(&observed.place);
     match status::write(&api, object, &before, &decision.status).await? {
         Outcome::Written => {
-            context
-                .herald
-                .ready_changed(object, &before.conditions, &decision.status.conditions);
+            context.event_recorder.ready_changed(
+                object,
+                &before.conditions,
+                &decision.status.conditions,
+            );
         }
         Outcome::Unchanged => {}
         Outcome::Outdated => return Ok(Next::After(status::AFTER_OUTDATED)),

@@ -28,7 +28,7 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
     let before = observed.object.status.clone().unwrap_or_default();
     let generation = observed.object.metadata.generation;
     let streams = streams(observed);
-    let set = judge(observed, &streams);
+    let set = evaluate(observed, &streams);
     let summary = set.summary();
     let mut status = WatchRuleStatus {
         conditions: conditions::finish(&set, &before.conditions, generation, observed.now),
@@ -48,7 +48,7 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
 
 type Streams<'a> = Vec<(&'a Collection, Option<&'a StreamView>)>;
 
-fn judge(observed: &Observed, streams: &Option<Streams<'_>>) -> ConditionSet {
+fn evaluate(observed: &Observed, streams: &Option<Streams<'_>>) -> ConditionSet {
     let mut set = ConditionSet::new("everything that the rule selects is mirrored");
     let Some(target) = &observed.target else {
         let name = &observed.object.spec.git_target_ref.name;

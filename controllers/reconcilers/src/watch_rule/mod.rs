@@ -16,7 +16,7 @@ use std::sync::Arc;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// Reconciles WatchRules.
 pub(crate) struct WatchRules(pub(crate) Arc<Context>);
@@ -25,7 +25,7 @@ impl Kind for WatchRules {
     const NAME: &'static str = "WatchRule";
     type Memory = ();
 
-    async fn reconcile(&self, place: &Place, (): &mut ()) -> Result<Next, Failure> {
+    async fn reconcile(&self, place: &NamespacedName, (): &mut ()) -> Result<Next, Failure> {
         let Some(object) = place.find(&self.0.stores.watch_rules) else {
             return Ok(Next::Forget);
         };

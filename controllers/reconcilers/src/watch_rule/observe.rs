@@ -9,15 +9,15 @@ use policy::Consumer;
 
 use crate::context::{Context, fresh_request, git_target_of, kube_provider_of};
 use crate::convert::grants;
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// Everything that the decision needs.
 pub(super) struct Observed {
-    pub(super) place: Place,
+    pub(super) place: NamespacedName,
     pub(super) key: RuleKey,
     pub(super) object: Arc<WatchRule>,
     pub(super) target: Option<Arc<GitTarget>>,
-    pub(super) provider_place: Option<Place>,
+    pub(super) provider_place: Option<NamespacedName>,
     pub(super) provider: Option<Arc<KubeProvider>>,
     /// The GitTarget as the one who asks the KubeProvider.
     pub(super) consumer: Option<Consumer>,
@@ -27,7 +27,11 @@ pub(super) struct Observed {
     pub(super) now: Millis,
 }
 
-pub(super) fn observe(context: &Context, place: &Place, object: Arc<WatchRule>) -> Observed {
+pub(super) fn observe(
+    context: &Context,
+    place: &NamespacedName,
+    object: Arc<WatchRule>,
+) -> Observed {
     let stores = &context.stores;
     let target_place = git_target_of(&object);
     let target = target_place

@@ -8,7 +8,7 @@ use policy::{Consumer, GrantHolder, NamespaceItem, NamespaceUnion, RequestedName
 use source::{ItemDeclaration, RuleDeclaration};
 
 use crate::convert::selectors;
-use crate::place::{Place, created_at};
+use crate::place::{NamespacedName, created_at};
 
 /// Why nothing of a rule is watched.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(crate) struct SourceAccess {
 
 /// Turns a rule into what the source is told, or says why not. One item that is refused refuses the rule.
 pub(crate) fn declaration(
-    place: &Place,
+    place: &NamespacedName,
     rule: &WatchRule,
     access: &SourceAccess,
 ) -> Result<RuleDeclaration, RuleRefusal> {
@@ -55,12 +55,12 @@ pub(crate) fn declaration(
 }
 
 /// Says whether the rule itself is valid, whatever is allowed.
-pub(crate) fn check(place: &Place, rule: &WatchRule) -> Result<(), RuleRefusal> {
+pub(crate) fn check(place: &NamespacedName, rule: &WatchRule) -> Result<(), RuleRefusal> {
     items(place, rule).map(|_| ())
 }
 
 fn items(
-    place: &Place,
+    place: &NamespacedName,
     rule: &WatchRule,
 ) -> Result<Vec<(NamespaceItem, ItemDeclaration)>, RuleRefusal> {
     let item = |(index, item): (usize, &crds::watch_rule::ResourceRule)| {

@@ -6,16 +6,16 @@ use crds::{GitTarget, KubeProvider, WatchRule};
 use crate::context::{Stores, places};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::place::Place;
+use crate::place::NamespacedName;
 use crate::routes::owner_changed;
 
-pub(crate) fn on_self(change: &Change<WatchRule>) -> Option<Place> {
+pub(crate) fn on_self(change: &Change<WatchRule>) -> Option<NamespacedName> {
     let object = change.object().filter(|_| owner_changed(change))?;
-    Place::of(object.as_ref())
+    NamespacedName::of(object.as_ref())
 }
 
 /// What its `Ready` says counts, since the rules repeat it.
-pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<NamespacedName> {
     let ready = change.differs(|target| {
         let conditions = target
             .status
@@ -32,17 +32,20 @@ pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<
     });
     let place = change
         .object()
-        .and_then(|target| Place::of(target.as_ref()));
+        .and_then(|target| NamespacedName::of(target.as_ref()));
     match place {
         Some(place) if ready || owner_changed(change) => places(stores.rules_of(&place)),
         _ => Vec::new(),
     }
 }
 
-pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_kube_provider(
+    change: &Change<KubeProvider>,
+    stores: &Stores,
+) -> Vec<NamespacedName> {
     let Some(place) = change
         .object()
-        .and_then(|provider| Place::of(provider.as_ref()))
+        .and_then(|provider| NamespacedName::of(provider.as_ref()))
     else {
         return Vec::new();
     };
@@ -56,7 +59,7 @@ pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -
         .collect()
 }
 
-pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<Place> {
+pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
     places(
         stores
             .watch_rules

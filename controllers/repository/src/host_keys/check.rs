@@ -9,7 +9,7 @@ use super::{HostAddress, KnownHosts, pattern};
 use crate::text;
 
 /// What a host shows to prove who it is. That it owns the key is proved already.
-pub(crate) enum Shown<'a> {
+pub(crate) enum PresentedKey<'a> {
     Key(&'a PublicKey),
     Certificate(&'a Certificate),
 }
@@ -23,7 +23,7 @@ pub(crate) struct Preference {
 
 /// A host key that is not believed. The message is safe to show and tells what to do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum HostKeyFault {
+pub enum HostKeyError {
     /// Nothing at all is known about host keys.
     #[error(
         "the host key of {host} cannot be checked: no known_hosts is given; put its line into the \
@@ -141,15 +141,15 @@ impl KnownHosts {
     pub(crate) fn check(
         &self,
         host: &HostAddress,
-        shown: &Shown<'_>,
+        shown: &PresentedKey<'_>,
         now: u64,
-    ) -> Result<(), HostKeyFault> {
+    ) -> Result<(), HostKeyError> {
         match shown {
-            Shown::Key(key) => {
+            PresentedKey::Key(key) => {
                 self.refuse_revoked(host, &[key.key_data()])?;
                 self.check_key(host, key.key_data())
             }
-            Shown::Certificate(certificate) => {
+            PresentedKey::Certificate(certificate) => {
                 let authority = certificate.signature_key();
                 self.refuse_revoked(host, &[certificate.public_key(), authority])?;
                 let vouched = self
@@ -160,7 +160,7 @@ impl KnownHosts {
                     return self.check_key(host, certificate.public_key());
                 }
                 check_certificate(host, certificate, now).map_err(|problem| {
-                    HostKeyFault::Certificate {
+                    HostKeyError::Certificate {
                         host: host.name(),
                         problem,
                     }
@@ -169,7 +169,7 @@ impl KnownHosts {
         }
     }
 
-    fn check_key(&self, host: &HostAddress, key: &KeyData) -> Result<(), HostKeyFault> {
+    fn check_key(&self, host: &HostAddress, key: &KeyData) -> Result<(), HostKeyError> {
         let names = host.names();
         let lines: Vec<&Line> = self.about(&names, Role::Host).collect();
         if lines.iter().any(|line| line.key.key_data() == key) {
@@ -181,13 +181,13 @@ impl KnownHosts {
             .iter()
             .find(|line| line.key.key_data().algorithm() == key.algorithm());
         Err(match same_kind {
-            Some(line) => HostKeyFault::Changed {
+            Some(line) => HostKeyError::Changed {
                 host: host_name,
                 shown,
                 origin,
                 line: line.number,
             },
-            None => HostKeyFault::Unknown {
+            None => HostKeyError::Unknown {
                 host: host_name,
                 shown,
                 origin,
@@ -196,7 +196,7 @@ impl KnownHosts {
         })
     }
 
-    fn refuse_revoked(&self, host: &HostAddress, keys: &[&KeyData]) -> Result<(), HostKeyFault> {
+    fn refuse_revoked(&self, host: &HostAddress, keys: &[&KeyData]) -> Result<(), HostKeyError> {
         // Here a line without the port counts too: it can only take trust away.
         let mut names = host.names();
         names.push(host.host().to_owned());
@@ -205,7 +205,7 @@ impl KnownHosts {
             .find(|line| keys.contains(&line.key.key_data()));
         match revoking {
             None => Ok(()),
-            Some(line) => Err(HostKeyFault::Revoked {
+            Some(line) => Err(HostKeyError::Revoked {
                 host: host.name(),
                 shown: describe(line.key.key_data()),
                 origin: self.origin.to_string(),

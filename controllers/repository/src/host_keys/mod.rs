@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use model::RepositoryUrl;
 
-pub use check::HostKeyFault;
-pub(crate) use check::{Preference, Shown};
+pub use check::HostKeyError;
+pub(crate) use check::{Preference, PresentedKey};
 
 /// Whose host key is accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -35,17 +35,17 @@ fn at(url: &str) -> HostAddress {
 /// Says in a word how the host with the key of seed 1 is judged.
 fn verdict(lines: &str, url: &str) -> String {
     let key = public(1);
-    word(known(lines).check(&at(url), &Shown::Key(&key), NOW))
+    word(known(lines).check(&at(url), &PresentedKey::Key(&key), NOW))
 }
 
-fn word(result: Result<(), HostKeyFault>) -> String {
+fn word(result: Result<(), HostKeyError>) -> String {
     match result {
         Ok(()) => "accepted".to_owned(),
-        Err(HostKeyFault::NothingKnown { .. }) => "nothing known".to_owned(),
-        Err(HostKeyFault::Unknown { .. }) => "unknown".to_owned(),
-        Err(HostKeyFault::Changed { line, .. }) => format!("changed {line}"),
-        Err(HostKeyFault::Revoked { line, .. }) => format!("revoked {line}"),
-        Err(HostKeyFault::Certificate { problem, .. }) => problem,
+        Err(HostKeyError::NothingKnown { .. }) => "nothing known".to_owned(),
+        Err(HostKeyError::Unknown { .. }) => "unknown".to_owned(),
+        Err(HostKeyError::Changed { line, .. }) => format!("changed {line}"),
+        Err(HostKeyError::Revoked { line, .. }) => format!("revoked {line}"),
+        Err(HostKeyError::Certificate { problem, .. }) => problem,
     }
 }
 
@@ -265,7 +265,7 @@ fn a_certificate_is_good_for_its_host_its_time_and_its_authority() {
         ),
     ];
     for (lines, certificate, expected) in cases {
-        let shown = Shown::Certificate(&certificate);
+        let shown = PresentedKey::Certificate(&certificate);
         for url in ["git@git.example.com:r", "ssh://git.example.com:22/r"] {
             let judged = known(lines).check(&at(url), &shown, NOW);
             assert_eq!(word(judged), expected, "{url} {lines}");
@@ -285,7 +285,7 @@ fn a_certificate_that_was_tampered_with_is_refused() {
     let forged = Certificate::from_bytes(&bytes).unwrap();
     let judged = known("@cert-authority * {3}").check(
         &at("git@own.example.com:r"),
-        &Shown::Certificate(&forged),
+        &PresentedKey::Certificate(&forged),
         NOW,
     );
     assert_eq!(word(judged), "its signature is wrong");
@@ -315,7 +315,7 @@ fn a_host_is_asked_for_a_kind_of_key_that_is_known() {
     assert_eq!(first(&ecdsa).0, "ecdsa-sha2-nistp256");
     let key = public(1);
     let known = known(&ecdsa);
-    let judged = known.check(&at("git@git.example.com:r"), &Shown::Key(&key), NOW);
+    let judged = known.check(&at("git@git.example.com:r"), &PresentedKey::Key(&key), NOW);
     let message = judged.unwrap_err().to_string();
     assert!(
         message.contains("knows only its ecdsa-sha2-nistp256 key"),
@@ -327,7 +327,7 @@ fn a_host_is_asked_for_a_kind_of_key_that_is_known() {
 fn a_refusal_tells_what_to_do() {
     let message = |lines: &str, url: &str| {
         let key = public(1);
-        let judged = known(lines).check(&at(url), &Shown::Key(&key), NOW);
+        let judged = known(lines).check(&at(url), &PresentedKey::Key(&key), NOW);
         judged.unwrap_err().to_string()
     };
     let without_port = message("git.example.com {1}", "ssh://git.example.com:2222/r");

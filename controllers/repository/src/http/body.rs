@@ -5,8 +5,8 @@ use std::io::{self, BufRead, Read};
 use bytes::{Buf, Bytes};
 
 use super::exchange::from_reqwest;
-use crate::conversation::{Answer, AnswerLimit, Failure, Waiter};
 use crate::error::RemoteError;
+use crate::session::{Answer, AnswerLimit, Failure, Waiter};
 
 /// Reads an answer while it arrives. At most one chunk is in memory.
 pub(crate) struct AnswerReader {
@@ -58,8 +58,8 @@ impl Answer for AnswerReader {
     /// Reads past the end of what was parsed, so that the connection can serve the next request. What a
     /// server sends after its last packet is not looked at, and one that goes on is hung up on.
     fn finish(mut self) {
-        const PATIENCE: u64 = 64 * 1024;
-        let rest = io::copy(&mut self.by_ref().take(PATIENCE), &mut io::sink());
+        const TIMEOUT: u64 = 64 * 1024;
+        let rest = io::copy(&mut self.by_ref().take(TIMEOUT), &mut io::sink());
         if rest.is_err() {
             // The parsed part is complete; that the rest fails is nobody's failure.
             drop(self.failure.take());

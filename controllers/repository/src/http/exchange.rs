@@ -18,14 +18,14 @@ use tokio_util::sync::CancellationToken;
 use super::body::AnswerReader;
 use super::gix_backend::GixHttp;
 use super::redirect::{Base, MOST_REDIRECTS};
-use crate::conversation::{
-    AnswerLimit, CallError, Conversation, Failure, Protocol, Sent, Service, Transport, Waiter,
-};
 use crate::credential::{Credential, TlsTrust};
 use crate::endpoint::{Endpoint, Limits, ProxyPolicy};
 use crate::error::RemoteError;
+use crate::redactor::Redactor;
+use crate::session::{
+    AnswerLimit, CallError, Failure, Protocol, Sent, Service, Session, Transport, Waiter,
+};
 use crate::text;
-use crate::veil::Veil;
 
 /// How we name ourselves. Some hosts serve the Git protocol only to programs called `git/...`.
 const AGENT: &str = concat!("git/gitops-reverser-", env!("CARGO_PKG_VERSION"));
@@ -44,7 +44,7 @@ pub struct HttpRemote {
     cancel: CancellationToken,
     base: Base,
     authorization: Option<HeaderValue>,
-    veil: Veil,
+    redactor: Redactor,
     limits: Limits,
     end_by: Option<Instant>,
 }
@@ -84,7 +84,7 @@ impl HttpRemote {
             cancel,
             base: Base::new(url),
             authorization: authorization(&endpoint.credential)?,
-            veil: Veil::over(&endpoint.credential),
+            redactor: Redactor::over(&endpoint.credential),
             limits: endpoint.limits,
             end_by: None,
         })
@@ -92,7 +92,7 @@ impl HttpRemote {
 }
 
 impl Transport for HttpRemote {
-    type Conversation = Exchange;
+    type Session = Exchange;
 
     fn limits(&self) -> Limits {
         self.limits.ending_by(self.end_by, Instant::now())
@@ -102,8 +102,8 @@ impl Transport for HttpRemote {
         self.end_by = moment;
     }
 
-    fn veil(&self) -> &Veil {
-        &self.veil
+    fn redactor(&self) -> &Redactor {
+        &self.redactor
     }
 
     fn begin(
@@ -124,7 +124,7 @@ impl Transport for HttpRemote {
     }
 }
 
-impl Conversation for Exchange {
+impl Session for Exchange {
     type Answer = AnswerReader;
 
     /// Asks for the advertisement, following redirects by the rules.

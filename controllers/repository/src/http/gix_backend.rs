@@ -9,7 +9,7 @@ use gix_transport::client::blocking_io::http::{GetResponse, Http, PostBodyDataKi
 
 use super::body::AnswerReader;
 use super::exchange::Exchange;
-use crate::conversation::{Conversation, Failure};
+use crate::session::{Failure, Session};
 
 /// Lets gix speak through an [`Exchange`]. Addresses and headers that gix proposes are not looked at: the
 /// exchange knows its server, and only it may decide where the credential goes.

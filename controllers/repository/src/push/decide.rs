@@ -4,9 +4,9 @@ use model::CommitId;
 
 use super::format_of;
 use crate::advertisement::Advertisement;
-use crate::conversation::{CallError, Sent};
 use crate::error::RemoteError;
 use crate::remote::{PushOutcome, PushRequest};
+use crate::session::{CallError, Sent};
 use crate::text;
 use crate::wire::refs::Capabilities;
 
@@ -21,7 +21,7 @@ pub(super) struct Rejection<'a> {
 }
 
 /// Reasons by which Git itself says that it could not, as opposed to would not, move a branch.
-const COULD_NOT: [&str; 4] = [
+const TRANSIENT_REASONS: [&str; 4] = [
     "failed to update ref",
     "failed to lock",
     "atomic transaction failed",
@@ -110,7 +110,7 @@ pub(super) fn after_rejection(
         return PushOutcome::Transient(RemoteError::HistoryMissing);
     }
     let text = said(rejection);
-    if rejection.unpacked && COULD_NOT.contains(&rejection.reason) {
+    if rejection.unpacked && TRANSIENT_REASONS.contains(&rejection.reason) {
         return PushOutcome::Transient(RemoteError::NotUpdated { text });
     }
     PushOutcome::Refused { text }

@@ -8,11 +8,11 @@ mod decide;
 use model::CommitId;
 
 use crate::advertisement::{Advertisement, ObjectFormat};
-use crate::conversation::{
-    Answer, CallError, Conversation, Protocol, Sent, Service, Transport, packet_error, refs_error,
-};
 use crate::error::{RemoteError, StoreError};
 use crate::remote::{PushOutcome, PushRequest};
+use crate::session::{
+    Answer, CallError, Protocol, Sent, Service, Session, Transport, packet_error, refs_error,
+};
 use crate::store::Receiver;
 use crate::text;
 use crate::wire::packet;
@@ -26,14 +26,14 @@ const AGENT: &str = concat!("agent=gitops-reverser/", env!("CARGO_PKG_VERSION"))
 
 /// A push session whose advertisement has been read. The credential is proved by then.
 pub(crate) struct PushSession<C> {
-    conversation: C,
+    session: C,
     advertisement: Advertisement,
     capabilities: Capabilities,
 }
 
 /// A session in which the request agrees with what the server has.
 struct ReadySession<'a, C> {
-    conversation: C,
+    session: C,
     capabilities: Capabilities,
     request: &'a PushRequest,
 }
@@ -77,22 +77,20 @@ fn push_to(
     }
 }
 
-impl<C: Conversation> PushSession<C> {
+impl<C: Session> PushSession<C> {
     /// Opens a session and reads the advertisement.
-    pub(crate) fn open(
-        transport: &mut impl Transport<Conversation = C>,
-    ) -> Result<Self, RemoteError> {
+    pub(crate) fn open(transport: &mut impl Transport<Session = C>) -> Result<Self, RemoteError> {
         let limits = transport.limits();
         let service = Service::ReceivePack;
-        let mut conversation = transport.begin(service, Protocol::Oldest, limits.call_timeout)?;
-        let mut answer = conversation.advertise()?;
+        let mut session = transport.begin(service, Protocol::Oldest, limits.call_timeout)?;
+        let mut answer = session.advertise()?;
         let max_refs = limits.max_advertised_refs;
         let greeting = refs::read_greeting(&mut answer, service.as_str(), max_refs)
-            .map_err(|error| conversation.failure().first_or(refs_error(&error)))?;
+            .map_err(|error| session.failure().first_or(refs_error(&error)))?;
         answer.finish();
         match greeting {
             Greeting::Refs(advertisement, capabilities) => Ok(Self {
-                conversation,
+                session,
                 advertisement,
                 capabilities,
             }),
@@ -111,17 +109,17 @@ impl<C: Conversation> PushSession<C> {
     fn compare(self, request: &PushRequest) -> Result<ReadySession<'_, C>, Box<PushOutcome>> {
         decide::compare(&self.advertisement, &self.capabilities, request)?;
         Ok(ReadySession {
-            conversation: self.conversation,
+            session: self.session,
             capabilities: self.capabilities,
             request,
         })
     }
 }
 
-impl<C: Conversation> ReadySession<'_, C> {
+impl<C: Session> ReadySession<'_, C> {
     /// Sends the command and the objects, and reads as much of the report as comes.
     fn send(mut self, receiver: Receiver) -> Result<SettledSession, CallError> {
-        if self.conversation.is_cancelled() {
+        if self.session.is_cancelled() {
             return Err(CallError {
                 error: RemoteError::Cancelled,
                 sent: Sent::Nothing,
@@ -139,11 +137,11 @@ impl<C: Conversation> ReadySession<'_, C> {
                 sent: Sent::Nothing,
             })?;
         let limit = (LONGEST_ANSWER, "the answer to a push");
-        let mut answer = self.conversation.call(body, limit)?;
+        let mut answer = self.session.call(body, limit)?;
         let (report, error) = report::read_report(&mut answer, side_band);
         let cause = error.map(|error| {
             let parsed = packet_error(&error);
-            self.conversation.failure().first_or(parsed)
+            self.session.failure().first_or(parsed)
         });
         if cause.is_none() {
             answer.finish();

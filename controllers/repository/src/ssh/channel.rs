@@ -15,8 +15,8 @@ use russh::client::Msg;
 use russh::{ChannelReadHalf, ChannelWriteHalf};
 
 use super::connection::{Connection, from_russh};
-use crate::conversation::{AnswerLimit, Failure, Waiter};
 use crate::error::RemoteError;
+use crate::session::{AnswerLimit, Failure, Waiter};
 use crate::text;
 
 /// How much is sent between two looks at the clock.
@@ -26,9 +26,9 @@ const MOST_UNREAD: usize = 4 << 20;
 /// The most bytes kept of what the service says to people.
 const LONGEST_WORDS: usize = 8 * 1024;
 /// How long a service may take to leave after its last byte.
-const FAREWELL: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long we try to say goodbye.
-const GOODBYE: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The packet by which a client says that it wants nothing more.
 const FLUSH: &[u8] = b"0000";
 
@@ -209,7 +209,7 @@ impl ServiceChannel {
             Ok(())
         };
         waiter
-            .wait_within(FAREWELL, "the service to end", ending)
+            .wait_within(EXIT_TIMEOUT, "the service to end", ending)
             .ok()?;
         self.inbox
             .last_words()
@@ -226,7 +226,7 @@ impl ServiceChannel {
         }
         match self
             .waiter
-            .wait_within(FAREWELL, "the service to end", next)
+            .wait_within(EXIT_TIMEOUT, "the service to end", next)
         {
             Ok(message) => self.inbox.take(message),
             // All was said; that it lingers is nobody's failure.
@@ -253,7 +253,7 @@ impl Drop for ServiceChannel {
         // Whatever keeps it from being said would also keep the connection from being used again.
         if self
             .waiter
-            .wait_within(GOODBYE, "goodbye", goodbye)
+            .wait_within(CLOSE_TIMEOUT, "goodbye", goodbye)
             .is_err()
         {
             self.connection.cut();

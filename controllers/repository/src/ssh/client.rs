@@ -8,19 +8,19 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::channel::ServiceChannel;
-use super::command::Place;
+use super::command::SshLocation;
 use super::connection::{Access, Connection, names_a_proxy};
-use super::talk::SshTalk;
-use crate::conversation::{Protocol, Service, Transport, Waiter};
+use super::ssh_session::SshSession;
 use crate::credential::Credential;
 use crate::endpoint::{Endpoint, Limits, ProxyPolicy};
 use crate::error::RemoteError;
 use crate::host_keys::HostAddress;
-use crate::veil::{NOTHING, Veil};
+use crate::redactor::{NOTHING, Redactor};
+use crate::session::{Protocol, Service, Transport, Waiter};
 
 /// How often a kept connection is looked at, and how many looks in a row may find it unused.
-const LOOK: Duration = Duration::from_secs(10);
-const UNUSED_LOOKS: u32 = 3;
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+const MAX_IDLE_POLLS: u32 = 3;
 
 /// A Git repository over SSH. Keep it for the life of an endpoint: it reuses its connection.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ impl SshRemote {
         runtime: Handle,
         cancel: CancellationToken,
     ) -> Result<Self, RemoteError> {
-        let place = Place::of(&endpoint.url)?;
+        let place = SshLocation::of(&endpoint.url)?;
         let Credential::SshKey(key) = &endpoint.credential else {
             return Err(RemoteError::Unsupported {
                 what: "an SSH session needs a private key",
@@ -97,7 +97,7 @@ impl SshRemote {
 }
 
 impl Transport for SshRemote {
-    type Conversation = SshTalk;
+    type Session = SshSession;
 
     fn limits(&self) -> Limits {
         self.access.limits.ending_by(self.end_by, Instant::now())
@@ -107,7 +107,7 @@ impl Transport for SshRemote {
         self.end_by = moment;
     }
 
-    fn veil(&self) -> &Veil {
+    fn redactor(&self) -> &Redactor {
         &NOTHING
     }
 
@@ -116,7 +116,7 @@ impl Transport for SshRemote {
         service: Service,
         protocol: Protocol,
         timeout: Duration,
-    ) -> Result<SshTalk, RemoteError> {
+    ) -> Result<SshSession, RemoteError> {
         let limits = self.access.limits;
         let (runtime, cancel) = (self.runtime.clone(), self.cancel.clone());
         let waiter = Waiter::new(runtime, cancel, timeout, limits.idle_timeout);
@@ -134,15 +134,15 @@ impl Transport for SshRemote {
                 ServiceChannel::start(connection, &command, protocol, waiter, limit)?
             }
         };
-        Ok(SshTalk::new(channel, service, limits))
+        Ok(SshSession::new(channel, service, limits))
     }
 }
 
 /// Hangs up once nobody but the client has held the connection for a while.
 async fn close_when_unused(connection: Weak<Connection>) {
     let mut unused = 0;
-    while unused < UNUSED_LOOKS {
-        tokio::time::sleep(LOOK).await;
+    while unused < MAX_IDLE_POLLS {
+        tokio::time::sleep(POLL_INTERVAL).await;
         let Some(connection) = connection.upgrade() else {
             return;
         };

@@ -3,20 +3,20 @@
 use model::{RepositoryUrl, Scheme};
 use percent_encoding::percent_decode_str;
 
-use crate::conversation::Service;
 use crate::error::RemoteError;
+use crate::session::Service;
 
 /// The user that Git hosts expect when the URL names none.
 const USUAL_USER: &str = "git";
 
 /// Whom and what a URL asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct SshLocation {
     pub(super) user: String,
     path: String,
 }
 
-impl Place {
+impl SshLocation {
     /// Reads user and path as Git does: a URL with a scheme is percent-encoded and may name a home folder
     /// behind its slash, the short form is neither.
     pub(super) fn of(url: &RepositoryUrl) -> Result<Self, RemoteError> {
@@ -66,8 +66,8 @@ impl Place {
 mod tests {
     use super::*;
 
-    fn place(url: &str) -> Result<Place, RemoteError> {
-        Place::of(&RepositoryUrl::new(url).unwrap())
+    fn place(url: &str) -> Result<SshLocation, RemoteError> {
+        SshLocation::of(&RepositoryUrl::new(url).unwrap())
     }
 
     #[test]

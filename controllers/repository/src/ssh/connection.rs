@@ -10,12 +10,12 @@ use russh::keys::{HashAlg, PrivateKeyWithHashAlg, PublicKeyOrCertificate};
 use russh::{AlgorithmKind, Channel, Disconnect, Preferred, SshId};
 use tokio::net::TcpStream;
 
-use super::command::Place;
-use crate::conversation::Waiter;
+use super::command::SshLocation;
 use crate::credential::SshKey;
 use crate::endpoint::Limits;
 use crate::error::RemoteError;
-use crate::host_keys::{HostAddress, HostKeyFault, HostKeyTrust, Preference, Shown};
+use crate::host_keys::{HostAddress, HostKeyError, HostKeyTrust, Preference, PresentedKey};
+use crate::session::Waiter;
 use crate::text;
 
 /// How we name ourselves.
@@ -39,7 +39,7 @@ const UNANSWERED_KEEPALIVES: usize = 3;
 #[derive(Debug, Clone)]
 pub(super) struct Access {
     pub(super) host: HostAddress,
-    pub(super) place: Place,
+    pub(super) place: SshLocation,
     pub(super) key: SshKey,
     pub(super) trust: HostKeyTrust,
     pub(super) limits: Limits,
@@ -215,7 +215,7 @@ struct Checker {
 #[derive(Debug, thiserror::Error)]
 enum HandshakeError {
     #[error(transparent)]
-    HostKey(#[from] HostKeyFault),
+    HostKey(#[from] HostKeyError),
     #[error(transparent)]
     Ssh(#[from] russh::Error),
 }
@@ -237,15 +237,17 @@ impl client::Handler for Checker {
         shown: &PublicKeyOrCertificate,
     ) -> Result<bool, HandshakeError> {
         let shown = match shown {
-            PublicKeyOrCertificate::PublicKey { key, .. } => Shown::Key(key),
-            PublicKeyOrCertificate::Certificate(certificate) => Shown::Certificate(certificate),
+            PublicKeyOrCertificate::PublicKey { key, .. } => PresentedKey::Key(key),
+            PublicKeyOrCertificate::Certificate(certificate) => {
+                PresentedKey::Certificate(certificate)
+            }
         };
         match &self.trust {
             HostKeyTrust::Anybody => {}
             HostKeyTrust::Known(known) => known.check(&self.host, &shown, seconds_since_1970())?,
             HostKeyTrust::Nobody => {
                 let host = self.host.name();
-                return Err(HostKeyFault::NothingKnown { host }.into());
+                return Err(HostKeyError::NothingKnown { host }.into());
             }
         }
         Ok(true)

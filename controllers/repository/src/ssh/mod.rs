@@ -1,7 +1,7 @@
 //! Git over SSH, in this process.
 //!
 //! `command` is what the host is asked to run, `connection` a logged-in connection, `channel` the running
-//! service on it as a blocking stream, `talk` the conversation with it, `client` the [`SshRemote`] that begins
+//! service on it as a blocking stream, `ssh_session` the conversation with it, `client` the [`SshRemote`] that begins
 //! conversations and keeps the connection for a while.
 //!
 //! A connection is reused for half a minute. No proxy is used, no file and no agent of the machine is read.
@@ -10,6 +10,6 @@ mod channel;
 mod client;
 mod command;
 mod connection;
-mod talk;
+mod ssh_session;
 
 pub use client::SshRemote;

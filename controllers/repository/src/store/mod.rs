@@ -3,7 +3,7 @@
 //! `objects` reads and checks objects and holds those that are not on disk yet, `tree` is one folder as Git
 //! encodes it, `tree_edit` makes new trees,
 //! `commit` encodes commits, `pack` packs objects for sending, a large tree as its `delta`, `history` walks
-//! commits, `wear` says when a store has grown so much that a new one is better. Nothing here keeps a secret or the
+//! commits, `pack_stats` says when a store has grown so much that a new one is better. Nothing here keeps a secret or the
 //! address of a remote, and no configuration outside the directory is read.
 
 mod commit;
@@ -11,9 +11,9 @@ mod delta;
 mod history;
 mod objects;
 mod pack;
+mod pack_stats;
 mod tree;
 mod tree_edit;
-mod wear;
 
 use std::cell::Cell;
 use std::fs;
@@ -41,8 +41,8 @@ use objects::NewObject;
 pub(crate) use objects::{Derivation, Objects, object_id};
 pub use pack::Pack;
 pub(crate) use pack::Receiver;
+use pack_stats::PackStats;
 pub use tree_edit::TreeEdit;
-use wear::Wear;
 
 /// The one ref of a store: what the next process builds on. It also makes `git fsck` on the directory readable.
 const BASE_REF: &str = "refs/reverser/base";
@@ -68,7 +68,7 @@ pub struct Store {
     snapshots: Snapshots,
     /// The last accepted commit, while it waits to be written.
     waiting: Option<CommitId>,
-    wear: Cell<Wear>,
+    pack_stats: Cell<PackStats>,
     /// Whether catching up with the remote took too long, so that the next fetch leaves history out.
     pub(crate) is_far_behind: bool,
 }
@@ -122,7 +122,7 @@ impl Store {
             snapshots: Snapshots::default(),
             waiting: None,
             is_far_behind: false,
-            wear: Cell::new(Wear::of(&packs_of(dir))),
+            pack_stats: Cell::new(PackStats::of(&packs_of(dir))),
         };
         store.objects.check_present()?;
         // A store has one owner, so a lock is what a killed process left behind.
@@ -149,7 +149,7 @@ impl Store {
     /// Says whether the store has grown so much since its first fetch that a new one is smaller and faster. Nothing
     /// in it is ever collected: it holds one commit with its tree and what came since.
     pub fn is_worn(&self) -> bool {
-        self.wear.get().is_much()
+        self.pack_stats.get().is_much()
     }
 
     /// Returns the hash that the store names its objects by.
@@ -296,9 +296,9 @@ impl Store {
         }
         if let Some(pack) = written.data_path {
             let bytes = fs::metadata(pack).map_err(gix::Error::from_error)?.len();
-            let mut wear = self.wear.get();
-            wear.note_pack(bytes);
-            self.wear.set(wear);
+            let mut pack_stats = self.pack_stats.get();
+            pack_stats.note_pack(bytes);
+            self.pack_stats.set(pack_stats);
         }
         Ok(())
     }

@@ -19,10 +19,10 @@ use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::api_error::ApiError;
 use crate::catalog::schemas::{self, Schemas};
 use crate::catalog::{Scan, TypeCatalogView, discovery};
 use crate::connection::Connection;
-use crate::fault::Fault;
 use crate::handle::{Command, Inbox};
 use crate::metrics::{Metrics, RefreshOutcome};
 use crate::settings::Settings;
@@ -81,7 +81,7 @@ enum Event {
 
 /// How a task ended.
 enum Finished {
-    Discovery(Result<(Scan, Schemas), Fault>, Duration),
+    Discovery(Result<(Scan, Schemas), ApiError>, Duration),
     Watch(StreamKey, WatchEnd),
     LetGo(StreamKey),
 }
@@ -182,7 +182,7 @@ impl Actor {
                     let schemas = schemas::refresh(&client, limit, &scan, &known).await;
                     Ok((scan, schemas))
                 }
-                Err(fault) => Err(fault),
+                Err(api_error) => Err(api_error),
             };
             Finished::Discovery(answer, started.elapsed())
         });
@@ -221,7 +221,7 @@ impl Actor {
         self.watches.insert(task.id(), key);
     }
 
-    fn discovered(&mut self, answer: Result<(Scan, Schemas), Fault>, took: Duration) {
+    fn discovered(&mut self, answer: Result<(Scan, Schemas), ApiError>, took: Duration) {
         let outcome = match answer {
             Ok((scan, schemas)) => {
                 let other_schemas = *self.schemas != schemas;
@@ -233,10 +233,10 @@ impl Actor {
                     RefreshOutcome::Unchanged
                 }
             }
-            Err(fault) => {
-                tracing::warn!(source = %self.key, %fault, "discovery failed");
+            Err(api_error) => {
+                tracing::warn!(source = %self.key, %api_error, "discovery failed");
                 let retry =
-                    Instant::now() + self.state.discovery_failed(&fault, (self.clock)().wall);
+                    Instant::now() + self.state.discovery_failed(&api_error, (self.clock)().wall);
                 self.refresh_at = self.refresh_at.min(retry);
                 RefreshOutcome::Error
             }

@@ -9,9 +9,9 @@ use model::{Collection, Millis, ServedType, TargetKey};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::api_error::{ApiError, ApiErrorKind};
 use crate::catalog::{Catalog, Policy, Registry, Scan};
 use crate::declaration::TargetDeclaration;
-use crate::fault::{Fault, FaultKind};
 use crate::metrics::CatalogState;
 use crate::plan::{self, PlanDiff, WatchPlan};
 use crate::settings::Settings;
@@ -167,11 +167,11 @@ impl State {
     }
 
     /// Takes in a failure of discovery, which changes no type. Returns when to ask again at the latest.
-    pub(super) fn discovery_failed(&mut self, fault: &Fault, now: Millis) -> Duration {
-        let message = fault.message.clone();
-        self.api = match (fault.kind, &self.api) {
-            (FaultKind::Unauthenticated, _) => ApiHealth::AuthenticationFailed { message },
-            (FaultKind::Forbidden, _) => ApiHealth::AccessDenied { message },
+    pub(super) fn discovery_failed(&mut self, api_error: &ApiError, now: Millis) -> Duration {
+        let message = api_error.message.clone();
+        self.api = match (api_error.kind, &self.api) {
+            (ApiErrorKind::Unauthenticated, _) => ApiHealth::AuthenticationFailed { message },
+            (ApiErrorKind::Forbidden, _) => ApiHealth::AccessDenied { message },
             (_, ApiHealth::Unreachable { since, .. }) => ApiHealth::Unreachable {
                 since: *since,
                 message,

@@ -6,15 +6,15 @@ use kube::Client;
 use kube::core::discovery::v2::APIGroupDiscoveryList;
 
 use super::scan::Scan;
-use crate::fault::Fault;
+use crate::api_error::ApiError;
 
 /// Asks for everything. One half that answers is used without the other; both halves failing is a fault.
-pub(crate) async fn scan(client: &Client, answer_limit: Duration) -> Result<Scan, Fault> {
+pub(crate) async fn scan(client: &Client, answer_limit: Duration) -> Result<Scan, ApiError> {
     let core = within(answer_limit, client.list_core_api_versions_aggregated());
     let grouped = within(answer_limit, client.list_api_groups_aggregated());
     let (core, grouped) = futures::join!(core, grouped);
     match (core, grouped) {
-        (Err(fault), Err(_)) => Err(fault),
+        (Err(api_error), Err(_)) => Err(api_error),
         (core, grouped) => {
             let complete = core.is_ok() && grouped.is_ok();
             let halves = [core, grouped];
@@ -27,15 +27,19 @@ pub(crate) async fn scan(client: &Client, answer_limit: Duration) -> Result<Scan
 async fn within(
     limit: Duration,
     call: impl Future<Output = kube::Result<APIGroupDiscoveryList>>,
-) -> Result<APIGroupDiscoveryList, Fault> {
+) -> Result<APIGroupDiscoveryList, ApiError> {
     let answer = match tokio::time::timeout(limit, call).await {
         Ok(answer) => answer?,
-        Err(_) => return Err(Fault::unavailable("the API server did not answer in time")),
+        Err(_) => {
+            return Err(ApiError::unavailable(
+                "the API server did not answer in time",
+            ));
+        }
     };
     if answer.items.is_empty() {
         // Older servers answer the same request in another form, of which nothing is left here. Taken at
         // its word it would say that the cluster serves nothing.
-        return Err(Fault::unavailable(
+        return Err(ApiError::unavailable(
             "the API server does not offer aggregated discovery (Kubernetes 1.30 or newer is needed)",
         ));
     }

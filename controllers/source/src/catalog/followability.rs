@@ -59,7 +59,7 @@ pub struct Policy {
 impl Followability {
     /// Judges one resource. `kind_shared` says whether another resource of its group version has its kind,
     /// `trusted` whether the last answer about its group version is up to date and names it.
-    pub fn judge(
+    pub fn classify(
         type_id: &TypeId,
         resource: &ServedResource,
         kind_shared: bool,
@@ -130,14 +130,14 @@ mod tests {
 
     const ALL: &[&str] = &["get", "list", "watch", "create"];
 
-    fn judge(resource: &str, kinds: &[&str], verbs: &[&str], trusted: bool) -> Followability {
+    fn classify(resource: &str, kinds: &[&str], verbs: &[&str], trusted: bool) -> Followability {
         let facts = ServedResource {
             kinds: kinds.iter().map(ToString::to_string).collect(),
             scope: Some(ResourceScope::Namespaced),
             verbs: verbs.iter().map(ToString::to_string).collect(),
         };
         let type_id = TypeId::new("", resource);
-        Followability::judge(&type_id, &facts, false, trusted, &Policy::default())
+        Followability::classify(&type_id, &facts, false, trusted, &Policy::default())
     }
 
     #[test]
@@ -145,31 +145,31 @@ mod tests {
         let refused = |obstacle| Followability::Refused(vec![obstacle]);
         let cases = [
             (
-                judge("widgets", &["Widget"], ALL, true),
+                classify("widgets", &["Widget"], ALL, true),
                 Followability::Followable,
             ),
             (
-                judge("widgets", &["Widget"], ALL, false),
+                classify("widgets", &["Widget"], ALL, false),
                 Followability::Retained,
             ),
             (
-                judge("widgets", &[], ALL, true),
+                classify("widgets", &[], ALL, true),
                 refused(Obstacle::KindUnclear),
             ),
             (
-                judge("widgets", &["A", "B"], ALL, true),
+                classify("widgets", &["A", "B"], ALL, true),
                 refused(Obstacle::KindUnclear),
             ),
             (
-                judge("tokenreviews", &["TokenReview"], &["create"], true),
+                classify("tokenreviews", &["TokenReview"], &["create"], true),
                 refused(Obstacle::MissingVerbs(vec!["get", "list", "watch"])),
             ),
             (
-                judge("things", &["Thing"], &["get", "list", "watch"], true),
+                classify("things", &["Thing"], &["get", "list", "watch"], true),
                 refused(Obstacle::ReadOnly),
             ),
             (
-                judge(
+                classify(
                     "dying",
                     &["Dying"],
                     &["get", "list", "watch", "delete"],
@@ -178,11 +178,11 @@ mod tests {
                 Followability::Followable,
             ),
             (
-                judge("pods", &["Pod"], ALL, true),
+                classify("pods", &["Pod"], ALL, true),
                 refused(Obstacle::Excluded),
             ),
             (
-                judge("pods", &["Pod"], ALL, false),
+                classify("pods", &["Pod"], ALL, false),
                 refused(Obstacle::Excluded),
             ),
         ];
@@ -199,7 +199,7 @@ mod tests {
             verbs: ALL.iter().map(ToString::to_string).collect(),
         };
         let type_id = TypeId::new("example.com", "widgets");
-        let judged = Followability::judge(&type_id, &facts, true, true, &Policy::default());
+        let judged = Followability::classify(&type_id, &facts, true, true, &Policy::default());
         let both = vec![Obstacle::KindShared, Obstacle::ScopeUnknown];
         assert_eq!(judged, Followability::Refused(both));
     }

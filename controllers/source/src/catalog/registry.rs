@@ -101,7 +101,7 @@ impl Registry {
                     .then_with(|| version::by_priority(left, right))
             });
             for (version, known) in ordered {
-                known.judge(group, version, policy, &mut catalog);
+                known.classify(group, version, policy, &mut catalog);
             }
         }
         catalog
@@ -142,13 +142,13 @@ impl GroupVersion {
         }
     }
 
-    fn judge(&self, group: &str, version: &str, policy: &Policy, catalog: &mut Catalog) {
+    fn classify(&self, group: &str, version: &str, policy: &Policy, catalog: &mut Catalog) {
         for (name, known) in &self.resources {
             let type_id = TypeId::new(group, name.as_str());
             let trusted = self.trusted && known.vanished_at.is_none();
             let shared = self.shares_its_kind(name, &known.facts);
             let followability =
-                Followability::judge(&type_id, &known.facts, shared, trusted, policy);
+                Followability::classify(&type_id, &known.facts, shared, trusted, policy);
             match (
                 describe(&type_id, version, &known.facts, policy),
                 followability,

@@ -13,7 +13,7 @@ use model::TypeId;
 use serde_json::{Map, Value};
 
 use super::scan::{GroupVersionScan, Scan};
-use crate::fault::Fault;
+use crate::api_error::ApiError;
 
 /// The groups that the API server brings along. Their defaults are known without asking.
 const BUILT_IN: [&str; 23] = [
@@ -83,8 +83,8 @@ pub(crate) async fn refresh(
     }
     match read(client, answer_limit, &custom, known).await {
         Ok(schemas) => schemas,
-        Err(fault) => {
-            tracing::debug!(%fault, "the schemas of custom kinds cannot be read");
+        Err(api_error) => {
+            tracing::debug!(%api_error, "the schemas of custom kinds cannot be read");
             known.clone()
         }
     }
@@ -95,7 +95,7 @@ async fn read(
     answer_limit: Duration,
     custom: &[&GroupVersionScan],
     known: &Schemas,
-) -> Result<Schemas, Fault> {
+) -> Result<Schemas, ApiError> {
     let index = get(client, answer_limit, "/openapi/v3").await?;
     let mut schemas = Schemas::default();
     for of in custom {
@@ -114,14 +114,18 @@ async fn read(
     Ok(schemas)
 }
 
-async fn get(client: &Client, answer_limit: Duration, address: &str) -> Result<Value, Fault> {
+async fn get(client: &Client, answer_limit: Duration, address: &str) -> Result<Value, ApiError> {
     let request = http::Request::get(address)
         .header(http::header::ACCEPT, "application/json")
         .body(Vec::new())
-        .map_err(|_| Fault::unavailable("the API server names a document that has no address"))?;
+        .map_err(|_| {
+            ApiError::unavailable("the API server names a document that has no address")
+        })?;
     match tokio::time::timeout(answer_limit, client.request::<Value>(request)).await {
         Ok(answer) => Ok(answer?),
-        Err(_) => Err(Fault::unavailable("the API server did not answer in time")),
+        Err(_) => Err(ApiError::unavailable(
+            "the API server did not answer in time",
+        )),
     }
 }
 

@@ -120,7 +120,7 @@ fn pick_version(item: &ItemDeclaration, versions: &[CatalogVersion]) -> Result<R
         if !wanted {
             continue;
         }
-        match judge(item, version) {
+        match classify(item, version) {
             Ok(()) => {
                 let served = version.served.clone();
                 return Ok(Reading { served, preference });
@@ -134,7 +134,7 @@ fn pick_version(item: &ItemDeclaration, versions: &[CatalogVersion]) -> Result<R
     }))
 }
 
-fn judge(item: &ItemDeclaration, version: &CatalogVersion) -> Result<(), String> {
+fn classify(item: &ItemDeclaration, version: &CatalogVersion) -> Result<(), String> {
     match (&item.scope, version.served.namespaced) {
         (Scope::Cluster, true) => {
             return Err("lives in namespaces, so only a WatchRule selects it".to_owned());

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 
 use super::pace;
 use super::session::{Opening, WatchEvent};
-use crate::fault::Fault;
+use crate::api_error::ApiError;
 use crate::settings::Settings;
 
 /// The annotation with which a server marks the bookmark behind the last initial event.
@@ -22,15 +22,15 @@ const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 const PAGE_SIZE: u32 = 500;
 
 /// The events of one connection, in order; an error is the last item.
-pub(crate) type EventStream = BoxStream<'static, Result<WatchEvent, Fault>>;
+pub(crate) type EventStream = BoxStream<'static, Result<WatchEvent, ApiError>>;
 
 /// What a watch needs of an API server.
 pub(crate) trait CollectionApi: Send + Sync + 'static {
     /// Opens a stream.
-    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, Fault>>;
+    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>>;
 
     /// Reads one page of the collection. Only used where the server offers no initial events.
-    fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, Fault>>;
+    fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>>;
 }
 
 /// One page of a collection.
@@ -71,7 +71,7 @@ impl KubeCollection {
         }
     }
 
-    async fn open(&self, opening: Opening) -> Result<EventStream, Fault> {
+    async fn open(&self, opening: Opening) -> Result<EventStream, ApiError> {
         let (initial_events, from) = match opening {
             Opening::Replay => (true, String::new()),
             Opening::Resume { resource_version } => (false, resource_version),
@@ -89,7 +89,7 @@ impl KubeCollection {
         Ok(events.map(read).boxed())
     }
 
-    async fn page(&self, after: Option<String>) -> Result<Page, Fault> {
+    async fn page(&self, after: Option<String>) -> Result<Page, ApiError> {
         let parameters = ListParams {
             label_selector: self.selector.clone(),
             limit: Some(PAGE_SIZE),
@@ -99,7 +99,7 @@ impl KubeCollection {
         self.list_with(&parameters).await
     }
 
-    pub(crate) async fn list_with(&self, parameters: &ListParams) -> Result<Page, Fault> {
+    pub(crate) async fn list_with(&self, parameters: &ListParams) -> Result<Page, ApiError> {
         let request = Request::new(&self.path).list(parameters);
         let request = request.map_err(kube::Error::BuildRequest)?;
         let list: List = self.client.request(request).await?;
@@ -124,16 +124,16 @@ impl KubeCollection {
 }
 
 impl CollectionApi for KubeCollection {
-    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, Fault>> {
+    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>> {
         Box::pin(self.open(opening))
     }
 
-    fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, Fault>> {
+    fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>> {
         Box::pin(self.page(after))
     }
 }
 
-fn read(event: kube::Result<RawEvent<Map<String, Value>>>) -> Result<WatchEvent, Fault> {
+fn read(event: kube::Result<RawEvent<Map<String, Value>>>) -> Result<WatchEvent, ApiError> {
     match event? {
         RawEvent::Added(object) => Ok(WatchEvent::Added(object)),
         RawEvent::Modified(object) => Ok(WatchEvent::Modified(object)),
@@ -145,7 +145,7 @@ fn read(event: kube::Result<RawEvent<Map<String, Value>>>) -> Result<WatchEvent,
                 resource_version: bookmark.metadata.resource_version,
             })
         }
-        RawEvent::Error(status) => Err(Fault::from_status(&status)),
+        RawEvent::Error(status) => Err(ApiError::from_status(&status)),
     }
 }
 

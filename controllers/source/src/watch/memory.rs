@@ -18,7 +18,7 @@ pub(super) enum Known {
         digest: ObjectDigest,
     },
     /// Its removal, while the object itself still waits for finalizers.
-    Going { uid: Option<Uid> },
+    RemovedObject { uid: Option<Uid> },
 }
 
 impl Known {
@@ -43,7 +43,7 @@ impl Memory {
             Some(Known::Present { uid, digest }) => {
                 uid.as_ref() == object.uid() && *digest == object.digest()
             }
-            Some(Known::Going { .. }) | None => false,
+            Some(Known::RemovedObject { .. }) | None => false,
         }
     }
 
@@ -51,14 +51,14 @@ impl Memory {
     pub(super) fn has_incarnation(&self, object: &DesiredObject) -> bool {
         match self.0.get(object.id()) {
             Some(Known::Present { uid, .. }) => uid.as_ref() == object.uid(),
-            Some(Known::Going { .. }) | None => false,
+            Some(Known::RemovedObject { .. }) | None => false,
         }
     }
 
     /// Says whether the removal of this incarnation was accepted already.
     pub(super) fn is_going(&self, id: &ResourceId, uid: Option<&Uid>) -> bool {
         match self.0.get(id) {
-            Some(Known::Going { uid: known }) => known.as_ref() == uid,
+            Some(Known::RemovedObject { uid: known }) => known.as_ref() == uid,
             Some(Known::Present { .. }) | None => false,
         }
     }

@@ -13,7 +13,7 @@ pub(super) fn spread(delay: Duration, jitter: f64) -> Duration {
 }
 
 /// Returns how long to wait after a fault; the server may ask for more than the usual delay.
-pub(super) fn after_fault(delay: Duration, jitter: f64, asked: Option<Duration>) -> Duration {
+pub(super) fn after_error(delay: Duration, jitter: f64, asked: Option<Duration>) -> Duration {
     let asked = asked.unwrap_or_default().min(LONGEST_WAIT);
     spread(delay, jitter).max(asked)
 }
@@ -48,10 +48,10 @@ mod tests {
         assert_eq!(spread(DELAY, 0.0), Duration::from_millis(1500));
         assert_eq!(spread(DELAY, 1.0), Duration::from_millis(2500));
         let asked = Some(Duration::from_secs(9));
-        assert_eq!(after_fault(DELAY, 0.5, asked), Duration::from_secs(9));
+        assert_eq!(after_error(DELAY, 0.5, asked), Duration::from_secs(9));
         let too_long = Some(Duration::from_secs(9_000));
-        assert_eq!(after_fault(DELAY, 0.5, too_long), LONGEST_WAIT);
-        assert_eq!(after_fault(DELAY, 0.5, None), DELAY);
+        assert_eq!(after_error(DELAY, 0.5, too_long), LONGEST_WAIT);
+        assert_eq!(after_error(DELAY, 0.5, None), DELAY);
         assert_eq!(after_close(DELAY, 0.5, DELAY), Duration::ZERO);
         assert_eq!(after_close(DELAY, 0.5, Duration::ZERO), DELAY);
     }

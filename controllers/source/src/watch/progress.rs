@@ -7,7 +7,7 @@ use board::{StreamState, StreamView};
 use model::Millis;
 use tokio::sync::{Notify, watch};
 
-use crate::fault::{Fault, FaultKind};
+use crate::api_error::{ApiError, ApiErrorKind};
 
 /// Initial events are reported in steps of this many, so that a large collection does not wake everybody
 /// for each object.
@@ -59,15 +59,15 @@ impl Progress {
     }
 
     /// Tells that the stream cannot run.
-    pub(super) fn blocked_by(&self, fault: &Fault, now: Millis) {
-        let reason = match fault.kind {
-            FaultKind::Unauthenticated | FaultKind::Forbidden => "WatchNotPermitted",
-            FaultKind::Expired
-            | FaultKind::StreamingUnsupported
-            | FaultKind::NotServed
-            | FaultKind::Unavailable => "WatchError",
+    pub(super) fn blocked_by(&self, api_error: &ApiError, now: Millis) {
+        let reason = match api_error.kind {
+            ApiErrorKind::Unauthenticated | ApiErrorKind::Forbidden => "WatchNotPermitted",
+            ApiErrorKind::Expired
+            | ApiErrorKind::StreamingUnsupported
+            | ApiErrorKind::NotServed
+            | ApiErrorKind::Unavailable => "WatchError",
         };
-        self.blocked(reason, &fault.message, now);
+        self.blocked(reason, &api_error.message, now);
     }
 
     /// Tells that the branch takes nothing in at the moment.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use model::{DesiredObject, LeftOut, ResourceId, Uid};
 
-use super::judge::Judged;
+use super::classify::Classified;
 use super::memory::{Known, Memory};
 
 /// The initial events so far.
@@ -25,7 +25,7 @@ pub(super) struct Replay {
 #[derive(Debug)]
 enum Replayed {
     Wanted(Arc<DesiredObject>),
-    Going { uid: Option<Uid> },
+    RemovedObject { uid: Option<Uid> },
     LeftOut(LeftOut),
 }
 
@@ -51,28 +51,28 @@ pub(crate) struct ObjectSet {
 
 impl Replay {
     /// Takes in an object that is there.
-    pub(super) fn see(&mut self, judged: Judged) {
+    pub(super) fn see(&mut self, judged: Classified) {
         self.received += 1;
         match judged {
-            Judged::Wanted(object) => {
+            Classified::Wanted(object) => {
                 let id = object.id().clone();
                 self.removals.remove(&id);
                 self.objects.insert(id, Replayed::Wanted(Arc::new(object)));
             }
-            Judged::Going {
+            Classified::RemovedObject {
                 id,
                 uid,
                 resource_version,
             } => {
                 let before = self
                     .objects
-                    .insert(id.clone(), Replayed::Going { uid: uid.clone() });
+                    .insert(id.clone(), Replayed::RemovedObject { uid: uid.clone() });
                 if matches!(before, Some(Replayed::Wanted(_))) {
-                    let known = Some(Known::Going { uid });
+                    let known = Some(Known::RemovedObject { uid });
                     self.note_removal(id, resource_version, known);
                 }
             }
-            Judged::LeftOut {
+            Classified::LeftOut {
                 id: Some(id),
                 reason,
                 ..
@@ -80,31 +80,31 @@ impl Replay {
                 self.removals.remove(&id);
                 self.objects.insert(id, Replayed::LeftOut(reason));
             }
-            Judged::LeftOut { id: None, .. } => self.nameless += 1,
+            Classified::LeftOut { id: None, .. } => self.nameless += 1,
         }
     }
 
     /// Takes in the end of an object.
-    pub(super) fn see_deleted(&mut self, judged: Judged) {
+    pub(super) fn see_deleted(&mut self, judged: Classified) {
         let (id, resource_version) = match judged {
-            Judged::Wanted(object) => {
+            Classified::Wanted(object) => {
                 let resource_version = object.resource_version().to_owned();
                 (object.id().clone(), resource_version)
             }
-            Judged::Going {
+            Classified::RemovedObject {
                 id,
                 resource_version,
                 ..
             }
-            | Judged::LeftOut {
+            | Classified::LeftOut {
                 id: Some(id),
                 resource_version,
                 ..
             } => (id, resource_version),
-            Judged::LeftOut { id: None, .. } => return,
+            Classified::LeftOut { id: None, .. } => return,
         };
         match self.objects.remove(&id) {
-            Some(Replayed::Wanted(_) | Replayed::Going { .. }) => {
+            Some(Replayed::Wanted(_) | Replayed::RemovedObject { .. }) => {
                 self.note_removal(id, resource_version, None);
             }
             Some(Replayed::LeftOut(_)) | None => {}
@@ -139,10 +139,10 @@ impl Replay {
                     known.push((id, Known::present(&object)));
                     set.objects.push(object);
                 }
-                Replayed::Going { uid } if before.is_going(&id, uid.as_ref()) => {
-                    known.push((id, Known::Going { uid }));
+                Replayed::RemovedObject { uid } if before.is_going(&id, uid.as_ref()) => {
+                    known.push((id, Known::RemovedObject { uid }));
                 }
-                Replayed::Going { .. } => {}
+                Replayed::RemovedObject { .. } => {}
                 Replayed::LeftOut(reason) => {
                     let name = reason_name(&reason).to_owned();
                     *set.left_out.entry(name).or_default() += 1;

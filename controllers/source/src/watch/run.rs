@@ -20,7 +20,7 @@ use super::progress::Progress;
 use super::replay::ObjectSet;
 use super::session::{Opening, Receipt, Session, Skip, Step, WatchEvent};
 use crate::actor::Clock;
-use crate::fault::{Fault, FaultKind};
+use crate::api_error::{ApiError, ApiErrorKind};
 use crate::metrics::{EventOutcome, Recovery, SessionEnd, WatchMetrics};
 use crate::settings::Settings;
 use crate::sink::{Handover, Sink};
@@ -28,7 +28,7 @@ use crate::sink::{Handover, Sink};
 /// How often a watch that waits for its branch looks whether the branch takes changes in.
 const INTAKE_CHECK: Duration = Duration::from_millis(250);
 /// How many changes of one watch may wait to be accepted. A disk is synced once for all of them.
-const ON_THEIR_WAY: usize = 64;
+const MAX_IN_FLIGHT: usize = 64;
 /// How much longer than agreed a connection may stay silent before it is taken for dead.
 const SILENCE_MARGIN: Duration = Duration::from_secs(15);
 
@@ -65,12 +65,12 @@ enum Ended {
     /// The server ended the stream, or the connection broke.
     Closed,
     ResyncWanted,
-    Fault(Fault),
+    ApiError(ApiError),
 }
 
-impl From<Fault> for Ended {
-    fn from(fault: Fault) -> Self {
-        Self::Fault(fault)
+impl From<ApiError> for Ended {
+    fn from(api_error: ApiError) -> Self {
+        Self::ApiError(api_error)
     }
 }
 
@@ -86,14 +86,14 @@ enum Observation {
 type Flow<T = ()> = Result<T, Ended>;
 
 /// The session, and what it handed over that is not accepted yet.
-struct Handing {
+struct Delivering {
     session: Session,
     on_their_way: FuturesOrdered<BoxFuture<'static, Handover>>,
 }
 
 /// Where a watch is across its connections, beside what its session knows.
 #[derive(Debug)]
-struct Course {
+struct Position {
     observation: Observation,
     /// Why the next replay is made.
     recovery: Recovery,
@@ -103,11 +103,11 @@ struct Course {
 impl<A: CollectionApi> CollectionWatch<A> {
     /// Watches until it is told to stop or its branch is gone.
     pub(crate) async fn run(self) -> WatchEnd {
-        let mut handing = Handing {
+        let mut handing = Delivering {
             session: Session::new(Arc::clone(&self.served)),
             on_their_way: FuturesOrdered::new(),
         };
-        let mut course = Course {
+        let mut course = Position {
             observation: Observation::InitialEvents,
             recovery: Recovery::Replay,
             attempt: 0,
@@ -138,7 +138,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
     fn settle(
         &self,
         session: &mut Session,
-        course: &mut Course,
+        course: &mut Position,
         ended: Ended,
         resumed: bool,
         lasted: Duration,
@@ -161,24 +161,24 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 course.recovery = Recovery::TypeReconcile;
                 Ok(Duration::ZERO)
             }
-            Ended::Fault(fault) => Ok(match (fault.kind, session.opening()) {
-                (FaultKind::Expired, Opening::Resume { .. }) => {
+            Ended::ApiError(api_error) => Ok(match (api_error.kind, session.opening()) {
+                (ApiErrorKind::Expired, Opening::Resume { .. }) => {
                     self.metrics.session_ended(SessionEnd::Expired);
                     session.restart();
                     // A replay that expires as soon as it is complete would otherwise spin.
                     let lasted = if resumed { delay } else { lasted };
                     pace::after_close(delay, jitter, lasted)
                 }
-                (FaultKind::StreamingUnsupported, Opening::Replay)
+                (ApiErrorKind::StreamingUnsupported, Opening::Replay)
                     if course.observation == Observation::InitialEvents =>
                 {
                     course.observation = Observation::List;
                     Duration::ZERO
                 }
                 _ => {
-                    self.give_way(&fault, lasted);
+                    self.give_way(&api_error, lasted);
                     session.disconnected();
-                    pace::after_fault(delay, jitter, fault.retry_after)
+                    pace::after_error(delay, jitter, api_error.retry_after)
                 }
             }),
         }
@@ -186,13 +186,13 @@ impl<A: CollectionApi> CollectionWatch<A> {
 
     /// Tells about a fault. A stream that broke after a while is opened again without a word; if that does
     /// not work either, its own fault is told.
-    fn give_way(&self, fault: &Fault, lasted: Duration) {
+    fn give_way(&self, api_error: &ApiError, lasted: Duration) {
         self.metrics.session_ended(SessionEnd::Error);
         self.metrics.event(EventOutcome::StreamError);
-        tracing::debug!(git_target = %self.target, collection = %self.collection, %fault, "watch broke");
+        tracing::debug!(git_target = %self.target, collection = %self.collection, %api_error, "watch broke");
         let was_streaming = self.progress.state() == StreamState::Streaming;
         if !was_streaming || lasted < self.settings.reconnect_delay {
-            self.progress.blocked_by(fault, (self.clock)().wall);
+            self.progress.blocked_by(api_error, (self.clock)().wall);
         }
     }
 
@@ -205,7 +205,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Opens one stream and works through it until it ends.
-    async fn attend(&self, handing: &mut Handing, course: &Course) -> Flow<Infallible> {
+    async fn attend(&self, handing: &mut Delivering, course: &Position) -> Flow<Infallible> {
         let started = Instant::now();
         match (handing.session.opening(), course.observation) {
             (Opening::Resume { .. }, _) => self.metrics.recovered(Recovery::CursorResume),
@@ -233,7 +233,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
 
     /// Reads the whole collection page by page, as if its objects were initial events. The stream that is
     /// opened next goes on from the version of the list, so nothing that happens meanwhile is missed.
-    async fn observe_by_list(&self, handing: &mut Handing, started: Instant) -> Flow {
+    async fn observe_by_list(&self, handing: &mut Delivering, started: Instant) -> Flow {
         self.progress.replaying(0);
         let mut after = None;
         loop {
@@ -254,20 +254,20 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Waits for the first byte of an answer.
-    async fn answer<T>(&self, call: BoxFuture<'_, Result<T, Fault>>) -> Flow<T> {
+    async fn answer<T>(&self, call: BoxFuture<'_, Result<T, ApiError>>) -> Flow<T> {
         tokio::select! {
             biased;
             () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
             answer = tokio::time::timeout(self.settings.answer_limit, call) => match answer {
                 Ok(answer) => Ok(answer?),
-                Err(_) => Err(Fault::unavailable("the API server did not answer in time").into()),
+                Err(_) => Err(ApiError::unavailable("the API server did not answer in time").into()),
             }
         }
     }
 
     /// Reads the next event. What the stream still holds is read before a resync is looked at, because a
     /// removal that was not read is no observed removal any more.
-    async fn next(&self, stream: &mut EventStream, handing: &mut Handing) -> Flow<WatchEvent> {
+    async fn next(&self, stream: &mut EventStream, handing: &mut Delivering) -> Flow<WatchEvent> {
         let silence = self.settings.session_limit + SILENCE_MARGIN;
         loop {
             tokio::select! {
@@ -279,14 +279,14 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 event = tokio::time::timeout(silence, stream.next()) => return match event {
                     Ok(Some(event)) => Ok(event?),
                     Ok(None) => Err(Ended::Closed),
-                    Err(_) => Err(Fault::unavailable("the connection to the API server went silent").into()),
+                    Err(_) => Err(ApiError::unavailable("the connection to the API server went silent").into()),
                 },
                 () = self.resync.notified() => return Err(Ended::ResyncWanted),
             }
         }
     }
 
-    async fn handle(&self, handing: &mut Handing, event: WatchEvent, started: Instant) -> Flow {
+    async fn handle(&self, handing: &mut Delivering, event: WatchEvent, started: Instant) -> Flow {
         match handing.session.on_event(event) {
             Step::Collected { received } => self.progress.replaying(received),
             Step::Skipped(skip) => self.metrics.event(outcome(skip)),
@@ -308,7 +308,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Hands a change over, and reads on before it is accepted unless too many are on their way.
-    async fn deliver(&self, handing: &mut Handing, change: Change, receipt: Receipt) -> Flow {
+    async fn deliver(&self, handing: &mut Delivering, change: Change, receipt: Receipt) -> Flow {
         let author = self.author.author(&change);
         let delivery = Delivery {
             target: self.target.clone(),
@@ -319,21 +319,21 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let acceptance = self.hand_over(self.sink.enqueue(delivery)).await?;
         handing.session.handed_over(receipt);
         handing.on_their_way.push_back(acceptance.0);
-        if handing.on_their_way.len() >= ON_THEIR_WAY {
+        if handing.on_their_way.len() >= MAX_IN_FLIGHT {
             self.oldest_accepted(handing).await?;
         }
         Ok(())
     }
 
     /// Waits until everything that was handed over is accepted.
-    async fn all_accepted(&self, handing: &mut Handing) -> Flow {
+    async fn all_accepted(&self, handing: &mut Delivering) -> Flow {
         while !handing.on_their_way.is_empty() {
             self.oldest_accepted(handing).await?;
         }
         Ok(())
     }
 
-    async fn oldest_accepted(&self, handing: &mut Handing) -> Flow {
+    async fn oldest_accepted(&self, handing: &mut Delivering) -> Flow {
         tokio::select! {
             biased;
             () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),

@@ -22,7 +22,7 @@ use super::connection::{CollectionApi, EventStream, Page};
 use super::progress::Progress;
 use super::run::{CollectionWatch, WatchEnd};
 use super::session::{Opening, WatchEvent};
-use crate::fault::Fault;
+use crate::api_error::ApiError;
 use crate::metrics::Metrics;
 use crate::settings::Settings;
 use crate::sink::{Acceptance, Handover, Sink};
@@ -34,9 +34,9 @@ enum Answer {
     /// A stream with these events, which then ends.
     Closing(Vec<WatchEvent>),
     /// A stream with these events, and an error at its end.
-    Breaking(Vec<WatchEvent>, Fault),
+    Breaking(Vec<WatchEvent>, ApiError),
     /// An error instead of a stream.
-    Fault(Fault),
+    ApiError(ApiError),
     /// A page of a list.
     Page(Page),
 }
@@ -60,7 +60,7 @@ impl Script {
 }
 
 impl CollectionApi for Script {
-    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, Fault>> {
+    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>> {
         let request = match opening {
             Opening::Replay => "replay".to_owned(),
             Opening::Resume { resource_version } => format!("resume {resource_version}"),
@@ -69,21 +69,21 @@ impl CollectionApi for Script {
         let answer = match self.next(request) {
             Some(Answer::Stream(script)) => Ok(events(script).chain(stream::pending()).boxed()),
             Some(Answer::Closing(script)) => Ok(events(script).boxed()),
-            Some(Answer::Breaking(script, fault)) => {
-                let end = stream::iter([Err(fault)]);
+            Some(Answer::Breaking(script, api_error)) => {
+                let end = stream::iter([Err(api_error)]);
                 Ok(events(script).chain(end).boxed())
             }
-            Some(Answer::Fault(fault)) => Err(fault),
+            Some(Answer::ApiError(api_error)) => Err(api_error),
             Some(Answer::Page(_)) => panic!("a page for a watch"),
             None => return future::pending().boxed(),
         };
         future::ready(answer).boxed()
     }
 
-    fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, Fault>> {
+    fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>> {
         let answer = match self.next(format!("list {}", after.unwrap_or_default())) {
             Some(Answer::Page(page)) => Ok(page),
-            Some(Answer::Fault(fault)) => Err(fault),
+            Some(Answer::ApiError(api_error)) => Err(api_error),
             _ => panic!("no page for a list"),
         };
         future::ready(answer).boxed()
@@ -243,9 +243,9 @@ impl Bench {
 
     /// Waits for a state, which is the only thing that can fail to come.
     async fn state(&mut self, wanted: impl Fn(&StreamState) -> bool) -> StreamState {
-        let patience = Duration::from_secs(3_600);
+        let limit = Duration::from_secs(3_600);
         let found = self.view.wait_for(|view| wanted(&view.state));
-        let view = tokio::time::timeout(patience, found).await;
+        let view = tokio::time::timeout(limit, found).await;
         view.expect("the state comes").unwrap().state.clone()
     }
 
@@ -296,14 +296,14 @@ fn end(version: u64) -> WatchEvent {
     }
 }
 
-fn fault(code: u16, field: &str) -> Fault {
+fn api_error(code: u16, field: &str) -> ApiError {
     let status: Status = serde_json::from_value(json!({
         "code": code,
         "message": "told by the server",
         "details": {"causes": [{"field": field}]},
     }))
     .unwrap();
-    Fault::from_status(&status)
+    ApiError::from_status(&status)
 }
 
 fn is_blocked(reason: &str) -> impl Fn(&StreamState) -> bool + '_ {
@@ -314,7 +314,7 @@ fn is_blocked(reason: &str) -> impl Fn(&StreamState) -> bool + '_ {
 async fn a_stream_that_ends_goes_on_where_it_was() {
     let mut bench = Bench::start([
         Answer::Closing(vec![added("b", 1), added("a", 2), end(3), modified("a", 4)]),
-        Answer::Breaking(vec![modified("a", 5)], Fault::unavailable("broken")),
+        Answer::Breaking(vec![modified("a", 5)], ApiError::unavailable("broken")),
         Answer::Stream(vec![modified("a", 6)]),
     ]);
     assert_eq!(bench.told().await, "snapshot [a b] at 3");
@@ -357,8 +357,11 @@ async fn d33_a_watch_reads_on_before_acceptance_and_resumes_only_after_it() {
 async fn an_expired_stream_is_replayed() {
     let mut bench = Bench::start([
         Answer::Closing(vec![added("a", 1), end(2)]),
-        Answer::Fault(fault(410, "")),
-        Answer::Breaking(vec![added("a", 5), added("b", 6), end(7)], fault(410, "")),
+        Answer::ApiError(api_error(410, "")),
+        Answer::Breaking(
+            vec![added("a", 5), added("b", 6), end(7)],
+            api_error(410, ""),
+        ),
         Answer::Stream(vec![end(9), added("c", 10)]),
     ]);
     assert_eq!(bench.told().await, "snapshot [a] at 2");
@@ -382,10 +385,10 @@ async fn a_server_without_initial_events_is_listed_page_by_page() {
         })
     };
     let mut bench = Bench::start([
-        Answer::Fault(fault(422, "sendInitialEvents")),
+        Answer::ApiError(api_error(422, "sendInitialEvents")),
         page("b", Some("more")),
         page("a", None),
-        Answer::Breaking(vec![modified("a", 10)], fault(410, "")),
+        Answer::Breaking(vec![modified("a", 10)], api_error(410, "")),
         page("a", None),
         Answer::Stream(vec![]),
     ]);
@@ -410,9 +413,9 @@ async fn a_server_without_initial_events_is_listed_page_by_page() {
 #[tokio::test(start_paused = true)]
 async fn what_is_forbidden_is_told_and_tried_again() {
     let mut bench = Bench::start([
-        Answer::Fault(fault(403, "")),
-        Answer::Fault(fault(401, "")),
-        Answer::Fault(fault(404, "")),
+        Answer::ApiError(api_error(403, "")),
+        Answer::ApiError(api_error(401, "")),
+        Answer::ApiError(api_error(404, "")),
     ]);
     let blocked = bench.state(is_blocked("WatchNotPermitted")).await;
     let StreamState::Blocked { message, since, .. } = blocked else {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use model::{Change, LeftOut, Operation, ResourceId, ServedType};
 use serde_json::{Map, Value};
 
-use super::judge::{Judged, judge};
+use super::classify::{Classified, classify};
 use super::memory::{Known, Memory};
 use super::replay::{ObjectSet, Replay, SeenRemoval};
 
@@ -156,13 +156,13 @@ impl Session {
         let step = match &mut self.phase {
             Phase::Replaying(replay) => match event {
                 WatchEvent::Added(value) | WatchEvent::Modified(value) => {
-                    replay.see(judge(&self.served, value));
+                    replay.see(classify(&self.served, value));
                     Step::Collected {
                         received: replay.received(),
                     }
                 }
                 WatchEvent::Deleted(value) => {
-                    replay.see_deleted(judge(&self.served, value));
+                    replay.see_deleted(classify(&self.served, value));
                     Step::Collected {
                         received: replay.received(),
                     }
@@ -268,11 +268,11 @@ impl Session {
     }
 
     fn written(&mut self, value: Map<String, Value>, operation: Operation) -> Step {
-        match judge(&self.served, value) {
-            Judged::Wanted(object) if self.memory.has(&object) => {
+        match classify(&self.served, value) {
+            Classified::Wanted(object) if self.memory.has(&object) => {
                 self.skip(Skip::Unchanged, object.resource_version().to_owned())
             }
-            Judged::Wanted(object) => {
+            Classified::Wanted(object) => {
                 // A server may say "added" of an object that it has named before.
                 let operation = if self.memory.has_incarnation(&object) {
                     Operation::Update
@@ -287,7 +287,7 @@ impl Session {
                 let object = Arc::new(object);
                 Step::Deliver(Change::Upsert { object, operation }, receipt)
             }
-            Judged::Going {
+            Classified::RemovedObject {
                 id,
                 uid,
                 resource_version,
@@ -295,9 +295,9 @@ impl Session {
                 if self.memory.is_going(&id, uid.as_ref()) {
                     return self.skip(Skip::Unchanged, resource_version);
                 }
-                self.removal(id, Some(Known::Going { uid }), resource_version)
+                self.removal(id, Some(Known::RemovedObject { uid }), resource_version)
             }
-            Judged::LeftOut {
+            Classified::LeftOut {
                 reason,
                 resource_version,
                 ..
@@ -306,18 +306,18 @@ impl Session {
     }
 
     fn deleted(&mut self, value: Map<String, Value>) -> Step {
-        let (id, uid, resource_version) = match judge(&self.served, value) {
-            Judged::Wanted(object) => (
+        let (id, uid, resource_version) = match classify(&self.served, value) {
+            Classified::Wanted(object) => (
                 object.id().clone(),
                 object.uid().cloned(),
                 object.resource_version().to_owned(),
             ),
-            Judged::Going {
+            Classified::RemovedObject {
                 id,
                 uid,
                 resource_version,
             } => (id, uid, resource_version),
-            Judged::LeftOut {
+            Classified::LeftOut {
                 id,
                 reason,
                 resource_version,

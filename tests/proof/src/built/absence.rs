@@ -8,8 +8,8 @@ use super::draft::{Draft, ROOT};
 use super::generators::{Generator, generator};
 use super::judge;
 use super::replicas::name_of;
-use crate::dice::Dice;
 use crate::kustomize::ours;
+use crate::rng::Rng;
 use crate::rows::objects::Kind;
 
 const PATCHED: Promise = Promise::Lands(Supplier::DeletePatch);
@@ -49,21 +49,19 @@ fn goes(case: &mut Case, name: &str, promise: Promise) {
     }
 }
 
-fn cg_11(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn cg_11(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let home = draft.home.clone();
     let count = draft.many();
     let made: Vec<Generator> = (0..count)
         .map(|_| {
             let (with_literals, with_files) =
-                draft
-                    .dice
-                    .one(&[(true, true), (true, false), (false, true)]);
+                draft.rng.one(&[(true, true), (true, false), (false, true)]);
             generator(&mut draft, &home, 1, with_literals, with_files)
         })
         .collect();
-    let stays = made.len() - draft.dice.below(2);
+    let stays = made.len() - draft.rng.below(2);
     let path = draft.kustomization(&home);
     let mut case = draft.finish()?;
     case.touches(&path);
@@ -74,13 +72,13 @@ fn cg_11(dice: &mut Dice) -> Option<Case> {
     (!case.happenings.is_empty()).then_some(case)
 }
 
-fn cg_11_shared(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn cg_11_shared(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let home = draft.home.clone();
     draft.file(&format!("{home}/shared.txt"), "kept\n");
     let mut names = Vec::new();
-    for _ in 0..2 + draft.dice.below(3) {
+    for _ in 0..2 + draft.rng.below(3) {
         let name = draft.name("settings");
         let entry = json!({
             "name": name, "namespace": crate::rows::objects::TEAM, "files": ["key=shared.txt"],
@@ -89,7 +87,7 @@ fn cg_11_shared(dice: &mut Dice) -> Option<Case> {
         draft.entry(&home, "configMapGenerator", entry);
         names.push(name);
     }
-    let stays = draft.dice.below(names.len());
+    let stays = draft.rng.below(names.len());
     names.remove(stays);
     let path = draft.kustomization(&home);
     let mut case = draft.finish()?;
@@ -107,15 +105,15 @@ fn inherited(draft: &mut Draft<'_>) -> Vec<String> {
     draft.put_alone(stays);
     let count = draft.many();
     let objects = (0..count).map(|_| {
-        let kind = Kind::draw(draft.dice);
+        let kind = Kind::draw(draft.rng);
         let value = draft.object(kind);
         name_of(&draft.put(value).value)
     });
     objects.collect()
 }
 
-fn dp_1(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn dp_1(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     let names = inherited(&mut draft);
     let case = draft.finish()?;
     Some(taken_away(case, &names))
@@ -130,10 +128,10 @@ fn taken_away(mut case: Case, names: &[String]) -> Case {
     case
 }
 
-fn dp_3(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn dp_3(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     let names = inherited(&mut draft);
-    let mut dice = draft.dice.clone();
+    let mut rng = draft.rng.clone();
     let gone = taken_away(draft.finish()?, &names);
     let before = gone.before.clone();
     let looked = judge::look(&gone).ok()?;
@@ -142,15 +140,15 @@ fn dp_3(dice: &mut Dice) -> Option<Case> {
     case.is_open = true;
     let is_back = |object: &&Value| names.contains(&name_of(object));
     for object in before.iter().filter(is_back) {
-        if !dice.once_in(4) {
-            case.comes(object.clone(), PATCHED, &mut dice);
+        if !rng.once_in(4) {
+            case.comes(object.clone(), PATCHED, &mut rng);
         }
     }
     (!case.happenings.is_empty()).then_some(case)
 }
 
-fn dp_8(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn dp_8(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     // A root that gives a namespace would make one object of the two.
     (!draft.root_gives_namespace()).then_some(())?;
     draft.bystanders();
@@ -158,7 +156,7 @@ fn dp_8(dice: &mut Dice) -> Option<Case> {
     let mut names = Vec::new();
     for _ in 0..draft.many() {
         let kind = draft
-            .dice
+            .rng
             .one(&[Kind::ConfigMap, Kind::Service, Kind::Deployment]);
         let mut value = draft.object(kind);
         for namespace in ["team-a", "team-b"] {
@@ -171,15 +169,15 @@ fn dp_8(dice: &mut Dice) -> Option<Case> {
     Some(taken_away(case, &names))
 }
 
-fn dp_9(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn dp_9(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     let names = inherited(&mut draft);
     let mut scaled = Vec::new();
-    for _ in 0..1 + draft.dice.below(3) {
-        let kind = draft.dice.one(&[Kind::Deployment, Kind::StatefulSet]);
+    for _ in 0..1 + draft.rng.below(3) {
+        let kind = draft.rng.one(&[Kind::Deployment, Kind::StatefulSet]);
         let value = draft.object(kind);
         let name = name_of(&draft.put(value).value);
-        let entry = json!({"name": name, "count": draft.dice.below(9)});
+        let entry = json!({"name": name, "count": draft.rng.below(9)});
         draft.entry(ROOT, "replicas", entry);
         scaled.push(name);
     }

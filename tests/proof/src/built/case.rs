@@ -7,10 +7,10 @@ use manifests::plan::Policy;
 use model::IssueKind;
 use serde_json::{Value, json};
 
-use crate::dice::Dice;
 use crate::kustomize::archive::Files;
 use crate::kustomize::oracle::Answer;
 use crate::kustomize::ours;
+use crate::rng::Rng;
 use crate::rows;
 use crate::rows::objects::{Kind, TEAM, id_of, kept, live};
 
@@ -156,8 +156,8 @@ impl Case {
     }
 
     /// Says that an object is live otherwise than it is built.
-    pub fn becomes(&mut self, was: &Value, is: Value, promise: Promise, dice: &mut Dice) {
-        let intent = Intent::Upsert(live(&is, dice));
+    pub fn becomes(&mut self, was: &Value, is: Value, promise: Promise, rng: &mut Rng) {
+        let intent = Intent::Upsert(live(&is, rng));
         let was = was.clone();
         let promise = match promise {
             Promise::Lands(supplier) if may_be_dropped(&is) => Promise::Open(supplier),
@@ -167,8 +167,8 @@ impl Case {
     }
 
     /// Says that a new object is live.
-    pub fn comes(&mut self, value: Value, promise: Promise, dice: &mut Dice) {
-        let intent = Intent::Upsert(kept(&value, dice));
+    pub fn comes(&mut self, value: Value, promise: Promise, rng: &mut Rng) {
+        let intent = Intent::Upsert(kept(&value, rng));
         self.happens(Deed::Comes(value), promise, intent);
     }
 

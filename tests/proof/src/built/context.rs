@@ -8,7 +8,7 @@ use super::case::{Case, Promise, Supplier};
 use super::draft::{Draft, Put, ROOT};
 use super::images::{Subject, containers, tag};
 use super::replicas::name_of;
-use crate::dice::Dice;
+use crate::rng::Rng;
 use crate::rows::objects::{Kind, container, object, sentence, word};
 use crate::rows::tweak::{Tweak, some};
 
@@ -76,36 +76,36 @@ fn documents(draft: &mut Draft<'_>) -> Vec<(Kind, Put)> {
     let count = draft.many();
     (0..count)
         .map(|_| {
-            let kind = Kind::draw(draft.dice);
+            let kind = Kind::draw(draft.rng);
             let value = draft.object(kind);
             (kind, draft.put(value))
         })
         .collect()
 }
 
-fn change(case: &mut Case, kind: Kind, put: &Put, promise: Promise, dice: &mut Dice) -> Option<()> {
+fn change(case: &mut Case, kind: Kind, put: &Put, promise: Promise, rng: &mut Rng) -> Option<()> {
     case.touches(&put.path);
     let was = case.built(kind, &name_of(&put.value));
-    let is = some(&was, dice)?;
-    case.becomes(&was, is, promise, dice);
+    let is = some(&was, rng)?;
+    case.becomes(&was, is, promise, rng);
     Some(())
 }
 
-fn document(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn document(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.bystanders();
     let puts = documents(&mut draft);
     let mut case = draft.finish()?;
     for (kind, put) in puts {
-        change(&mut case, kind, &put, IN_DOCUMENT, dice)?;
+        change(&mut case, kind, &put, IN_DOCUMENT, rng)?;
     }
     Some(case)
 }
 
-fn nested(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::bare(dice);
+fn nested(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::bare(rng);
     draft.gives_namespace = true;
-    let giver = draft.dice.one(&[ROOT, "live/a", "live/a/b"]);
+    let giver = draft.rng.one(&[ROOT, "live/a", "live/a/b"]);
     draft.set(giver, "namespace", "team-a".into());
     draft.list(ROOT, draft_entry(giver));
     draft.set("live/a", "resources", json!(["b/"]));
@@ -115,7 +115,7 @@ fn nested(dice: &mut Dice) -> Option<Case> {
     let puts = documents(&mut draft);
     let mut case = draft.finish()?;
     for (kind, put) in puts {
-        change(&mut case, kind, &put, IN_DOCUMENT, dice)?;
+        change(&mut case, kind, &put, IN_DOCUMENT, rng)?;
     }
     Some(case)
 }
@@ -128,14 +128,14 @@ fn draft_entry(giver: &str) -> &'static str {
     }
 }
 
-fn ro_2(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn ro_2(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     draft.surroundings();
     let puts = documents(&mut draft);
     let mut case = draft.finish()?;
     for (kind, put) in puts {
         let was = case.built(kind, &name_of(&put.value));
-        let tweak = dice.one(&[
+        let tweak = rng.one(&[
             Tweak::Label,
             Tweak::Annotate,
             Tweak::DataValue,
@@ -144,9 +144,9 @@ fn ro_2(dice: &mut Dice) -> Option<Case> {
             Tweak::ItemAdd,
             Tweak::Scalar,
         ]);
-        if let Some(is) = tweak.apply(&was, dice) {
+        if let Some(is) = tweak.apply(&was, rng) {
             let refused = Promise::Refused(None);
-            case.becomes(&was, is, refused, dice);
+            case.becomes(&was, is, refused, rng);
         }
     }
     (!case.happenings.is_empty()).then_some(case)
@@ -156,12 +156,12 @@ fn ro_2(dice: &mut Dice) -> Option<Case> {
 fn patched(draft: &mut Draft<'_>) -> (Put, Value) {
     let value = draft.object(Kind::Deployment);
     let put = draft.put(value);
-    let body = match draft.dice.below(3) {
+    let body = match draft.rng.below(3) {
         0 => json!({"spec": {"paused": true}}),
-        1 => json!({"spec": {"template": {"spec": {"priorityClassName": word(draft.dice)}}}}),
-        _ => json!({"metadata": {"annotations": {"example.com/patched": sentence(draft.dice)}}}),
+        1 => json!({"spec": {"template": {"spec": {"priorityClassName": word(draft.rng)}}}}),
+        _ => json!({"metadata": {"annotations": {"example.com/patched": sentence(draft.rng)}}}),
     };
-    let folder = match draft.dice.once_in(2) {
+    let folder = match draft.rng.once_in(2) {
         true => draft.home.clone(),
         false => ROOT.to_owned(),
     };
@@ -169,8 +169,8 @@ fn patched(draft: &mut Draft<'_>) -> (Put, Value) {
     (put, body)
 }
 
-fn ro_3_patched(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ro_3_patched(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let count = draft.many();
     let made: Vec<_> = (0..count).map(|_| patched(&mut draft)).collect();
@@ -181,25 +181,25 @@ fn ro_3_patched(dice: &mut Dice) -> Option<Case> {
         if body.pointer("/spec/paused").is_some() {
             is["spec"]["paused"] = false.into();
         } else if body.pointer("/spec/template").is_some() {
-            is["spec"]["template"]["spec"]["priorityClassName"] = word(dice).into();
+            is["spec"]["template"]["spec"]["priorityClassName"] = word(rng).into();
         } else {
-            is["metadata"]["annotations"]["example.com/patched"] = sentence(dice).into();
+            is["metadata"]["annotations"]["example.com/patched"] = sentence(rng).into();
         }
         let refused = Promise::Refused(Some(IssueKind::KustomizeRenderRefused));
-        case.becomes(&was, is, refused, dice);
+        case.becomes(&was, is, refused, rng);
     }
     Some(case)
 }
 
-fn ro_3_other(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ro_3_other(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let count = draft.many();
     let made: Vec<_> = (0..count).map(|_| patched(&mut draft)).collect();
     let mut case = draft.finish()?;
     for (put, _) in made {
         let was = case.built(Kind::Deployment, &name_of(&put.value));
-        let tweak = dice.one(&[
+        let tweak = rng.one(&[
             Tweak::Image,
             Tweak::Replicas,
             Tweak::Variable,
@@ -209,21 +209,21 @@ fn ro_3_other(dice: &mut Dice) -> Option<Case> {
             Tweak::Scalar,
             Tweak::Field,
         ]);
-        if let Some(is) = tweak.apply(&was, dice) {
+        if let Some(is) = tweak.apply(&was, rng) {
             case.touches(&put.path);
-            case.becomes(&was, is, IN_DOCUMENT, dice);
+            case.becomes(&was, is, IN_DOCUMENT, rng);
         }
     }
     (!case.happenings.is_empty()).then_some(case)
 }
 
-fn ro_3_image(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ro_3_image(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let mut subjects = Vec::new();
     for _ in 0..draft.many() {
         let (subject, value, reference) = Subject::draw(&mut draft)?;
-        let entry = json!({"name": reference.name, "newTag": tag(draft.dice)});
+        let entry = json!({"name": reference.name, "newTag": tag(draft.rng)});
         draft.entry(ROOT, "images", entry);
         let put = draft.put(value);
         let body = json!({"metadata": {"annotations": {"example.com/patched": "yes"}}});
@@ -236,21 +236,21 @@ fn ro_3_image(dice: &mut Dice) -> Option<Case> {
     for (subject, reference) in subjects {
         let was = case.built(subject.kind, &subject.name);
         let mut is = was.clone();
-        let image = format!("{}:{}", reference.name, tag(dice));
+        let image = format!("{}:{}", reference.name, tag(rng));
         containers(&mut is)?[subject.container]["image"] = image.into();
-        (is != was).then(|| case.becomes(&was, is, Promise::Lands(Supplier::Images), dice))?;
+        (is != was).then(|| case.becomes(&was, is, Promise::Lands(Supplier::Images), rng))?;
     }
     Some(case)
 }
 
 /// Gives every object labels and annotations; returns a label and an annotation.
 fn transformed(draft: &mut Draft<'_>) -> [&'static str; 2] {
-    let folder = match draft.dice.once_in(2) {
+    let folder = match draft.rng.once_in(2) {
         true => draft.home.clone(),
         false => ROOT.to_owned(),
     };
-    let value = word(draft.dice);
-    match draft.dice.below(3) {
+    let value = word(draft.rng);
+    match draft.rng.below(3) {
         0 => draft.set(&folder, "commonLabels", json!({"example.com/of": value})),
         1 => {
             let entry = json!({"pairs": {"example.com/of": value}, "includeSelectors": true});
@@ -261,13 +261,13 @@ fn transformed(draft: &mut Draft<'_>) -> [&'static str; 2] {
             draft.entry(&folder, "labels", entry);
         }
     }
-    let annotations = json!({"example.com/by": sentence(draft.dice)});
+    let annotations = json!({"example.com/by": sentence(draft.rng)});
     draft.set(&folder, "commonAnnotations", annotations);
     ["labels", "annotations"]
 }
 
-fn ro_4(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ro_4(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.bystanders();
     let puts = documents(&mut draft);
     transformed(&mut draft);
@@ -275,22 +275,22 @@ fn ro_4(dice: &mut Dice) -> Option<Case> {
     for (kind, put) in puts {
         let was = case.built(kind, &name_of(&put.value));
         let mut is = was.clone();
-        let (map, key) = dice.one(&[
+        let (map, key) = rng.one(&[
             ("labels", "example.com/of"),
             ("annotations", "example.com/by"),
         ]);
-        match dice.once_in(3) {
+        match rng.once_in(3) {
             true => drop(is["metadata"][map].as_object_mut()?.remove(key)),
-            false => is["metadata"][map][key] = word(dice).into(),
+            false => is["metadata"][map][key] = word(rng).into(),
         }
         let refused = Promise::Refused(Some(IssueKind::KustomizeRenderRefused));
-        case.becomes(&was, is, refused, dice);
+        case.becomes(&was, is, refused, rng);
     }
     Some(case)
 }
 
-fn ro_4_other(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ro_4_other(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.bystanders();
     let puts = documents(&mut draft);
     transformed(&mut draft);
@@ -298,7 +298,7 @@ fn ro_4_other(dice: &mut Dice) -> Option<Case> {
     for (kind, put) in puts {
         case.touches(&put.path);
         let was = case.built(kind, &name_of(&put.value));
-        let is = some(&was, dice)?;
+        let is = some(&was, rng)?;
         let given = |value: &Value| {
             let texts = value.to_string();
             (
@@ -309,20 +309,20 @@ fn ro_4_other(dice: &mut Dice) -> Option<Case> {
             )
         };
         if given(&was) == given(&is) {
-            case.becomes(&was, is, IN_DOCUMENT, dice);
+            case.becomes(&was, is, IN_DOCUMENT, rng);
         }
     }
     (!case.happenings.is_empty()).then_some(case)
 }
 
-fn ro_5(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ro_5(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let mut puts = Vec::new();
     for _ in 0..draft.many() {
         let value = draft.object(Kind::Deployment);
         let put = draft.put(value);
-        let added = container("added-by-patch", draft.dice);
+        let added = container("added-by-patch", draft.rng);
         let body = json!({"spec": {"template": {"spec": {
             "containers": [added],
             "volumes": [{"name": "added-by-patch", "emptyDir": {}}],
@@ -338,41 +338,41 @@ fn ro_5(dice: &mut Dice) -> Option<Case> {
         let app = containers(&mut is)?
             .iter_mut()
             .find(|it| it["name"] == "app")?;
-        match dice.below(3) {
-            0 => app["args"] = json!([word(dice), word(dice)]),
-            1 => app["env"][0]["value"] = sentence(dice).into(),
-            _ => app["image"] = format!("{}:{}", word(dice), tag(dice)).into(),
+        match rng.below(3) {
+            0 => app["args"] = json!([word(rng), word(rng)]),
+            1 => app["env"][0]["value"] = sentence(rng).into(),
+            _ => app["image"] = format!("{}:{}", word(rng), tag(rng)).into(),
         }
-        case.becomes(&was, is, IN_DOCUMENT, dice);
+        case.becomes(&was, is, IN_DOCUMENT, rng);
     }
     Some(case)
 }
 
-fn ro_6(dice: &mut Dice) -> Option<Case> {
-    let mut draft = match dice.once_in(3) {
-        true => Draft::overlay(dice),
-        false => Draft::new(dice),
+fn ro_6(rng: &mut Rng) -> Option<Case> {
+    let mut draft = match rng.once_in(3) {
+        true => Draft::overlay(rng),
+        false => Draft::new(rng),
     };
     draft.surroundings();
     documents(&mut draft);
     patched(&mut draft);
     let (_, value, reference) = Subject::draw(&mut draft)?;
-    let entry = json!({"name": reference.name, "newTag": tag(draft.dice)});
+    let entry = json!({"name": reference.name, "newTag": tag(draft.rng)});
     draft.entry(ROOT, "images", entry);
-    let entry = json!({"name": name_of(&value), "count": draft.dice.below(9)});
+    let entry = json!({"name": name_of(&value), "count": draft.rng.below(9)});
     if matches!(value["kind"].as_str(), Some("Deployment" | "StatefulSet")) {
         draft.entry(ROOT, "replicas", entry);
     }
     draft.put(value);
     let mut case = draft.finish()?;
     for was in case.before.clone() {
-        case.becomes(&was, was.clone(), IN_DOCUMENT, dice);
+        case.becomes(&was, was.clone(), IN_DOCUMENT, rng);
     }
     Some(case)
 }
 
-fn rv_8(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn rv_8(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let puts = documents(&mut draft);
     let (wrong, body) = patched(&mut draft);
@@ -380,14 +380,14 @@ fn rv_8(dice: &mut Dice) -> Option<Case> {
     for (kind, put) in puts {
         case.touches(&put.path);
         let was = case.built(kind, &name_of(&put.value));
-        let tweak = dice.one(&[
+        let tweak = rng.one(&[
             Tweak::DataValue,
             Tweak::Variable,
             Tweak::Scalar,
             Tweak::Image,
         ]);
-        if let Some(is) = tweak.apply(&was, dice) {
-            case.becomes(&was, is, IN_DOCUMENT, dice);
+        if let Some(is) = tweak.apply(&was, rng) {
+            case.becomes(&was, is, IN_DOCUMENT, rng);
         }
     }
     let was = case.built(Kind::Deployment, &name_of(&wrong.value));
@@ -395,17 +395,17 @@ fn rv_8(dice: &mut Dice) -> Option<Case> {
     match body.pointer("/spec/paused") {
         Some(_) => is["spec"]["paused"] = false.into(),
         None if body.pointer("/spec").is_some() => {
-            is["spec"]["template"]["spec"]["priorityClassName"] = word(dice).into();
+            is["spec"]["template"]["spec"]["priorityClassName"] = word(rng).into();
         }
-        None => is["metadata"]["annotations"]["example.com/patched"] = word(dice).into(),
+        None => is["metadata"]["annotations"]["example.com/patched"] = word(rng).into(),
     }
-    case.becomes(&was, is, Promise::Refused(None), dice);
+    case.becomes(&was, is, Promise::Refused(None), rng);
     Some(case)
 }
 
 /// Makes an object that no document of the folder is about.
 pub(super) fn newcomer(draft: &mut Draft<'_>) -> Value {
-    let kind = Kind::draw(draft.dice);
+    let kind = Kind::draw(draft.rng);
     let name = draft.name("new");
-    object(kind, &name, draft.dice)
+    object(kind, &name, draft.rng)
 }

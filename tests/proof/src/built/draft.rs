@@ -8,9 +8,9 @@ use model::FolderPath;
 use serde_json::{Map, Value, json};
 
 use super::case::Case;
-use crate::dice::Dice;
 use crate::kustomize::archive::Files;
 use crate::kustomize::ours;
+use crate::rng::Rng;
 use crate::rows::hand::{self, Style};
 use crate::rows::objects::{Kind, TEAM, catalog, object, word};
 
@@ -34,7 +34,7 @@ pub struct Put {
 /// A folder in the making.
 pub struct Draft<'d> {
     /// The choices.
-    pub dice: &'d mut Dice,
+    pub rng: &'d mut Rng,
     /// How the target is set up.
     pub policy: Policy,
     /// Whether a kustomization gives the namespace, so that documents may leave it out.
@@ -47,19 +47,19 @@ pub struct Draft<'d> {
     kustomizations: BTreeMap<String, Map<String, Value>>,
     names: BTreeMap<String, &'static str>,
     raw: Files,
-    remarks: usize,
+    comments: usize,
     count: usize,
 }
 
 impl<'d> Draft<'d> {
     /// Starts with a root that lists nothing. It may give the namespace, and objects may be kept in a folder below it.
-    pub fn new(dice: &'d mut Dice) -> Self {
-        let mut draft = Self::bare(dice);
-        draft.gives_namespace = draft.dice.once_in(2);
+    pub fn new(rng: &'d mut Rng) -> Self {
+        let mut draft = Self::bare(rng);
+        draft.gives_namespace = draft.rng.once_in(2);
         if draft.gives_namespace {
             draft.set(ROOT, "namespace", TEAM.into());
         }
-        if draft.dice.once_in(4) {
+        if draft.rng.once_in(4) {
             draft.home = format!("{ROOT}/inner");
             draft.list(ROOT, "inner");
             draft.set(&format!("{ROOT}/inner"), "resources", json!([]));
@@ -68,10 +68,10 @@ impl<'d> Draft<'d> {
     }
 
     /// Starts with a root that lists nothing and says nothing else.
-    pub fn bare(dice: &'d mut Dice) -> Self {
+    pub fn bare(rng: &'d mut Rng) -> Self {
         let folder = FolderPath::new(ROOT).expect("the name of a folder is a path");
         let mut draft = Self {
-            dice,
+            rng,
             policy: Policy::new(folder, Arc::new(catalog())),
             gives_namespace: false,
             home: ROOT.to_owned(),
@@ -81,7 +81,7 @@ impl<'d> Draft<'d> {
             kustomizations: BTreeMap::new(),
             names: BTreeMap::new(),
             raw: Files::new(),
-            remarks: 0,
+            comments: 0,
             count: 0,
         };
         draft.set(ROOT, "resources", json!([]));
@@ -89,14 +89,14 @@ impl<'d> Draft<'d> {
     }
 
     /// Starts with a root that reads a base outside of it, where the objects are kept.
-    pub fn overlay(dice: &'d mut Dice) -> Self {
-        let mut draft = Self::bare(dice);
-        draft.gives_namespace = draft.dice.once_in(2);
+    pub fn overlay(rng: &'d mut Rng) -> Self {
+        let mut draft = Self::bare(rng);
+        draft.gives_namespace = draft.rng.once_in(2);
         if draft.gives_namespace {
-            let giver = draft.dice.one(&[ROOT, BASE]);
+            let giver = draft.rng.one(&[ROOT, BASE]);
             draft.set(giver, "namespace", TEAM.into());
         }
-        let list = draft.dice.one(&["resources", "resources", "bases"]);
+        let list = draft.rng.one(&["resources", "resources", "bases"]);
         draft.entry(ROOT, list, "../base".into());
         draft.set(BASE, "resources", json!([]));
         draft.home = BASE.to_owned();
@@ -104,15 +104,15 @@ impl<'d> Draft<'d> {
     }
 
     /// Starts with a folder that nothing builds.
-    pub fn plain(dice: &'d mut Dice) -> Self {
-        let mut draft = Self::bare(dice);
+    pub fn plain(rng: &'d mut Rng) -> Self {
+        let mut draft = Self::bare(rng);
         draft.is_plain = true;
         draft
     }
 
     /// Starts with two roots for two namespaces that read one folder, where the objects are kept.
-    pub fn two_roots(dice: &'d mut Dice) -> Self {
-        let mut draft = Self::bare(dice);
+    pub fn two_roots(rng: &'d mut Rng) -> Self {
+        let mut draft = Self::bare(rng);
         draft.kustomizations.clear();
         draft.gives_namespace = true;
         draft.roots = vec!["live/dev", "live/prod"];
@@ -141,7 +141,7 @@ impl<'d> Draft<'d> {
 
     /// Draws how many of something there are. Many share the cost of a build.
     pub fn many(&mut self) -> usize {
-        1 + self.dice.below(8)
+        1 + self.rng.below(8)
     }
 
     /// Sets a field of the kustomization of a folder.
@@ -156,8 +156,8 @@ impl<'d> Draft<'d> {
                 "kustomization.yml",
                 "Kustomization",
             ];
-            self.names.insert(folder.to_owned(), self.dice.one(&NAMES));
-            if self.dice.once_in(2) {
+            self.names.insert(folder.to_owned(), self.rng.one(&NAMES));
+            if self.rng.once_in(2) {
                 let version = json!("kustomize.config.k8s.io/v1beta1");
                 self.set(folder, "apiVersion", version);
                 self.set(folder, "kind", json!("Kustomization"));
@@ -202,7 +202,7 @@ impl<'d> Draft<'d> {
     /// Makes an object with a name of its own.
     pub fn object(&mut self, kind: Kind) -> Value {
         let name = self.name("one");
-        object(kind, &name, self.dice)
+        object(kind, &name, self.rng)
     }
 
     /// Puts a document where documents are kept, in a file of its own or behind another one.
@@ -212,7 +212,7 @@ impl<'d> Draft<'d> {
         let known =
             known.find(|path| path.starts_with(&format!("{home}/")) && !path.contains("patch"));
         match known.cloned() {
-            Some(path) if self.dice.once_in(4) => self.put_into(&path, value),
+            Some(path) if self.rng.once_in(4) => self.put_into(&path, value),
             _ => self.put_alone(value),
         }
     }
@@ -220,9 +220,9 @@ impl<'d> Draft<'d> {
     /// Puts a document into a file of its own, and lists that.
     pub fn put_alone(&mut self, value: Value) -> Put {
         let home = self.home.clone();
-        let folder = self.dice.one(&["", "", "apps/", "x.y/"]);
+        let folder = self.rng.one(&["", "", "apps/", "x.y/"]);
         let name = self.name("file");
-        let end = self.dice.one(&["yaml", "yaml", "yml"]);
+        let end = self.rng.one(&["yaml", "yaml", "yml"]);
         let name = format!("{folder}{name}.{end}");
         self.list(&home, &name);
         self.put_into(&format!("{home}/{name}"), value)
@@ -232,7 +232,7 @@ impl<'d> Draft<'d> {
     pub fn put_into(&mut self, path: &str, value: Value) -> Put {
         let mut value = value;
         if self.gives_namespace
-            && self.dice.once_in(2)
+            && self.rng.once_in(2)
             && let Some(metadata) = value["metadata"].as_object_mut()
         {
             metadata.remove("namespace");
@@ -278,34 +278,34 @@ impl<'d> Draft<'d> {
     /// Puts around what nothing happens to: as [`Draft::bystanders`], with labels and annotations for every object.
     pub fn surroundings(&mut self) {
         self.bystanders();
-        if self.dice.once_in(4) {
-            let pairs = json!({"example.com/of": word(self.dice)});
-            let entry = json!({"pairs": pairs, "includeTemplates": self.dice.once_in(2)});
+        if self.rng.once_in(4) {
+            let pairs = json!({"example.com/of": word(self.rng)});
+            let entry = json!({"pairs": pairs, "includeTemplates": self.rng.once_in(2)});
             self.entry(ROOT, "labels", entry);
         }
-        if self.dice.once_in(5) {
-            let pairs = json!({"example.com/by": word(self.dice)});
+        if self.rng.once_in(5) {
+            let pairs = json!({"example.com/by": word(self.rng)});
             self.set(ROOT, "commonAnnotations", pairs);
         }
     }
 
     /// Puts around what nothing happens to: other documents, a patch of one of them, files of people.
     pub fn bystanders(&mut self) {
-        for _ in 0..self.dice.below(3) {
-            let kind = Kind::draw(self.dice);
+        for _ in 0..self.rng.below(3) {
+            let kind = Kind::draw(self.rng);
             let name = self.name("bystander");
-            let value = object(kind, &name, self.dice);
+            let value = object(kind, &name, self.rng);
             self.put(value);
         }
-        if self.dice.once_in(4) {
+        if self.rng.once_in(4) {
             let name = self.name("patched");
-            let value = object(Kind::Deployment, &name, self.dice);
+            let value = object(Kind::Deployment, &name, self.rng);
             let put = self.put(value);
             let body = json!({"spec": {"minReadySeconds": 7}});
             let root = self.roots[0];
             self.patch(root, &put, &body);
         }
-        if self.dice.once_in(5) {
+        if self.rng.once_in(5) {
             self.file("live/README.md", "# Ours\n");
         }
     }
@@ -343,14 +343,14 @@ impl<'d> Draft<'d> {
     fn documents_text(&mut self, documents: &[Value]) -> String {
         let mut text = String::new();
         for (index, document) in documents.iter().enumerate() {
-            if index > 0 || self.dice.once_in(6) {
+            if index > 0 || self.rng.once_in(6) {
                 text.push_str("---\n");
             }
             // Kustomize reads `yes` and `off` as text, which no server takes where a truth value belongs.
             let odd = false;
             let style = Style {
                 odd,
-                ..Style::draw(self.dice)
+                ..Style::draw(self.rng)
             };
             text.push_str(&self.write(document, style));
         }
@@ -363,10 +363,10 @@ impl<'d> Draft<'d> {
 
     /// Ends the lines of a text as on Windows, or its last one not at all.
     fn ended(&mut self, mut text: String) -> String {
-        if self.dice.once_in(10) {
+        if self.rng.once_in(10) {
             text.truncate(text.trim_end_matches('\n').len());
         }
-        match self.dice.once_in(12) {
+        match self.rng.once_in(12) {
             true => text.replace('\n', "\r\n"),
             false => text,
         }
@@ -374,8 +374,8 @@ impl<'d> Draft<'d> {
 
     fn write(&mut self, value: &Value, style: Style) -> String {
         let fields = value.as_object().cloned().unwrap_or_default();
-        let written = hand::write(&fields, style, self.remarks, self.dice);
-        self.remarks += written.remarks.len();
+        let written = hand::write(&fields, style, self.comments, self.rng);
+        self.comments += written.comments.len();
         written.text
     }
 
@@ -384,14 +384,14 @@ impl<'d> Draft<'d> {
         let style = Style {
             odd: false,
             folded: false,
-            ..Style::draw(self.dice)
+            ..Style::draw(self.rng)
         };
         let lists: Vec<String> = fields
             .iter()
             .filter(|(_, value)| value.as_array().is_some_and(|items| !items.is_empty()))
             .map(|(key, _)| key.clone())
             .collect();
-        let flat = self.dice.pick(&lists).filter(|_| style.flow).cloned();
+        let flat = self.rng.pick(&lists).filter(|_| style.flow).cloned();
         let flat = flat.and_then(|key| Some((key.clone(), fields.remove(&key)?)));
         let mut text = match fields.is_empty() {
             true => String::new(),

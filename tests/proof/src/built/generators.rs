@@ -6,7 +6,7 @@ use super::Row;
 use super::case::{Case, Promise, Supplier};
 use super::draft::{BASE, Draft};
 use crate::change::AWKWARD;
-use crate::dice::Dice;
+use crate::rng::Rng;
 use crate::rows::objects::{Kind, TEAM, sentence, word};
 
 const REFUSED: Promise = Promise::Refused(None);
@@ -14,44 +14,44 @@ const REFUSED: Promise = Promise::Refused(None);
 /// The rows of generators.
 pub fn rows() -> Vec<Row> {
     vec![
-        Row::new("CG-1", "a value of a file is the whole file", |dice| {
-            valued(dice, Source::File, content)
+        Row::new("CG-1", "a value of a file is the whole file", |rng| {
+            valued(rng, Source::File, content)
         }),
-        Row::new("CG-2", "a value of a line is edited in the line", |dice| {
-            valued(dice, Source::Line, one_line)
+        Row::new("CG-2", "a value of a line is edited in the line", |rng| {
+            valued(rng, Source::Line, one_line)
         }),
         Row::new(
             "CG-3",
             "a value of a literal is edited in the item",
-            |dice| valued(dice, Source::Literal, one_line),
+            |rng| valued(rng, Source::Literal, one_line),
         ),
         Row::new(
             "CG-4",
             "a key that goes takes its line or item along",
-            |dice| {
-                let source = dice.one(&[Source::Line, Source::Literal]);
-                removed(dice, source)
+            |rng| {
+                let source = rng.one(&[Source::Line, Source::Literal]);
+                removed(rng, source)
             },
         ),
-        Row::new("CG-5", "a key of a file that goes is refused", |dice| {
-            removed(dice, Source::File)
+        Row::new("CG-5", "a key of a file that goes is refused", |rng| {
+            removed(rng, Source::File)
         }),
         Row::new(
             "CG-6",
             "a new key is a new line of the only file of lines",
-            |dice| added(dice, 1, true, Promise::Lands(Supplier::EnvLine)),
+            |rng| added(rng, 1, true, Promise::Lands(Supplier::EnvLine)),
         ),
         Row::new(
             "CG-7",
             "a new key is a new literal where there are no lines",
-            |dice| added(dice, 0, true, Promise::Lands(Supplier::Literal)),
+            |rng| added(rng, 0, true, Promise::Lands(Supplier::Literal)),
         ),
         Row::new(
             "CG-8",
             "a new key without a single place is refused",
-            |dice| match dice.once_in(2) {
-                true => added(dice, 2, true, REFUSED),
-                false => added(dice, 0, false, REFUSED),
+            |rng| match rng.once_in(2) {
+                true => added(rng, 2, true, REFUSED),
+                false => added(rng, 0, false, REFUSED),
             },
         ),
         Row::new(
@@ -60,9 +60,9 @@ pub fn rows() -> Vec<Row> {
             cg_9,
         ),
         Row::new("CG-10", "a generator of a base is refused", cg_10),
-        Row::new("CG-13", "what an input cannot say is refused", |dice| {
-            let source = dice.one(&[Source::Line, Source::Literal, Source::File]);
-            awkward(dice, source)
+        Row::new("CG-13", "what an input cannot say is refused", |rng| {
+            let source = rng.one(&[Source::Line, Source::Literal, Source::File]);
+            awkward(rng, source)
         }),
         Row::new(
             "CG-14",
@@ -107,21 +107,21 @@ impl Generator {
     }
 }
 
-fn one_line(dice: &mut Dice) -> Value {
-    match dice.below(4) {
-        0 => sentence(dice).into(),
-        1 => format!("{}={}", word(dice), word(dice)).into(),
-        2 => dice.below(100_000).to_string().into(),
-        _ => word(dice).into(),
+fn one_line(rng: &mut Rng) -> Value {
+    match rng.below(4) {
+        0 => sentence(rng).into(),
+        1 => format!("{}={}", word(rng), word(rng)).into(),
+        2 => rng.below(100_000).to_string().into(),
+        _ => word(rng).into(),
     }
 }
 
-fn content(dice: &mut Dice) -> Value {
-    match dice.below(4) {
-        0 => sentence(dice).into(),
-        1 => format!("first: {}\n\nsecond: line\n", dice.below(1000)).into(),
-        2 => format!("[section]\nkey = '{}'  # kept\n\tend", word(dice)).into(),
-        _ => word(dice).into(),
+fn content(rng: &mut Rng) -> Value {
+    match rng.below(4) {
+        0 => sentence(rng).into(),
+        1 => format!("first: {}\n\nsecond: line\n", rng.below(1000)).into(),
+        2 => format!("[section]\nkey = '{}'  # kept\n\tend", word(rng)).into(),
+        _ => word(rng).into(),
     }
 }
 
@@ -139,22 +139,22 @@ pub(super) fn generator(
     };
     let mut entry = Map::new();
     entry.insert("name".to_owned(), made.name.as_str().into());
-    let in_entry = draft.dice.once_in(2);
+    let in_entry = draft.rng.once_in(2);
     let options = json!({"disableNameSuffixHash": true});
     match in_entry {
         true => drop(entry.insert("options".to_owned(), options)),
         false => draft.set(folder, "generatorOptions", options),
     }
     // Without a namespace, what is generated would be no object of the cluster.
-    if !draft.root_gives_namespace() || draft.dice.once_in(3) {
+    if !draft.root_gives_namespace() || draft.rng.once_in(3) {
         entry.insert("namespace".to_owned(), TEAM.into());
     }
     let path = draft.kustomization(folder);
     if with_literals {
         let mut items = Vec::new();
-        for _ in 0..2 + draft.dice.below(3) {
+        for _ in 0..2 + draft.rng.below(3) {
             let key = draft.name("literal");
-            items.push(json!(literal(&key, draft.dice)));
+            items.push(json!(literal(&key, draft.rng)));
             made.keys.push((key, Source::Literal, path.clone()));
         }
         entry.insert("literals".to_owned(), items.into());
@@ -164,12 +164,12 @@ pub(super) fn generator(
         let name = format!("{}.env", draft.name("lines"));
         let path = format!("{folder}/{name}");
         let mut keys = Vec::new();
-        for _ in 0..2 + draft.dice.below(3) {
+        for _ in 0..2 + draft.rng.below(3) {
             let key = draft.name("LINE");
             made.keys.push((key.clone(), Source::Line, path.clone()));
             keys.push(key);
         }
-        let text = lines(&keys, draft.dice);
+        let text = lines(&keys, draft.rng);
         draft.file(&path, &text);
         names.push(name);
     }
@@ -178,12 +178,12 @@ pub(super) fn generator(
     }
     if with_files {
         let mut items = Vec::new();
-        for _ in 0..1 + draft.dice.below(2) {
+        for _ in 0..1 + draft.rng.below(2) {
             let name = format!("{}.txt", draft.name("content"));
             let path = format!("{folder}/conf/{name}");
-            let content = content(draft.dice);
+            let content = content(draft.rng);
             draft.file(&path, content.as_str().unwrap_or_default());
-            let key = match draft.dice.once_in(2) {
+            let key = match draft.rng.once_in(2) {
                 true => name.clone(),
                 false => draft.name("key"),
             };
@@ -200,9 +200,9 @@ pub(super) fn generator(
     made
 }
 
-fn literal(key: &str, dice: &mut Dice) -> String {
-    let value = word(dice);
-    match dice.below(4) {
+fn literal(key: &str, rng: &mut Rng) -> String {
+    let value = word(rng);
+    match rng.below(4) {
         0 => format!("{key}='{value}'"),
         1 => format!("{key}=\"{value}\""),
         _ => format!("{key}={value}"),
@@ -210,23 +210,23 @@ fn literal(key: &str, dice: &mut Dice) -> String {
 }
 
 /// Writes a file of lines: with remarks, blank lines, and line ends of either kind.
-fn lines(keys: &[String], dice: &mut Dice) -> String {
+fn lines(keys: &[String], rng: &mut Rng) -> String {
     let mut text = String::new();
     for key in keys {
-        if dice.once_in(4) {
+        if rng.once_in(4) {
             text.push_str(&format!("# of {key}\n"));
         }
-        if dice.once_in(6) {
+        if rng.once_in(6) {
             text.push('\n');
         }
-        let value = one_line(dice);
+        let value = one_line(rng);
         let value = value.as_str().unwrap_or_default();
         text.push_str(&format!("{key}={value}\n"));
     }
-    if dice.once_in(5) {
+    if rng.once_in(5) {
         text.truncate(text.trim_end().len());
     }
-    match dice.once_in(6) {
+    match rng.once_in(6) {
         true => text.replace('\n', "\r\n"),
         false => text,
     }
@@ -247,8 +247,8 @@ fn with_data(was: &Value, change: impl FnOnce(&mut Map<String, Value>)) -> Value
 }
 
 /// Some generators, and new values of their keys.
-fn valued(dice: &mut Dice, source: Source, value: fn(&mut Dice) -> Value) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn valued(rng: &mut Rng, source: Source, value: fn(&mut Rng) -> Value) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let count = draft.many();
     let made: Vec<Generator> = (0..count).map(|_| whole(&mut draft)).collect();
@@ -258,20 +258,20 @@ fn valued(dice: &mut Dice, source: Source, value: fn(&mut Dice) -> Value) -> Opt
         let keys = generator.keys.iter().filter(|(_, of, _)| *of == source);
         let mut is = was.clone();
         for (key, _, path) in keys {
-            if dice.once_in(2) {
-                is["data"][key.as_str()] = value(dice);
+            if rng.once_in(2) {
+                is["data"][key.as_str()] = value(rng);
                 case.touches(path);
             }
         }
         if is != was {
-            case.becomes(&was, is, Promise::Lands(source.supplier()), dice);
+            case.becomes(&was, is, Promise::Lands(source.supplier()), rng);
         }
     }
     (!case.happenings.is_empty()).then_some(case)
 }
 
-fn removed(dice: &mut Dice, source: Source) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn removed(rng: &mut Rng, source: Source) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let count = draft.many();
     let made: Vec<Generator> = (0..count).map(|_| whole(&mut draft)).collect();
@@ -287,32 +287,32 @@ fn removed(dice: &mut Dice, source: Source) -> Option<Case> {
             .iter()
             .filter(|(_, of, _)| *of == source)
             .collect();
-        keys.truncate(1 + dice.below(2));
+        keys.truncate(1 + rng.below(2));
         let is = with_data(&was, |data| {
             keys.iter().for_each(|(key, ..)| drop(data.remove(key)));
         });
         keys.iter().for_each(|(.., path)| case.touches(path));
-        case.becomes(&was, is, promise, dice);
+        case.becomes(&was, is, promise, rng);
     }
     Some(case)
 }
 
-fn added(dice: &mut Dice, envs: usize, with_literals: bool, promise: Promise) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn added(rng: &mut Rng, envs: usize, with_literals: bool, promise: Promise) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let home = draft.home.clone();
     let count = draft.many();
     let made: Vec<Generator> = (0..count)
         .map(|_| {
-            let with_files = !with_literals || draft.dice.once_in(2);
+            let with_files = !with_literals || draft.rng.once_in(2);
             generator(&mut draft, &home, envs, with_literals, with_files)
         })
         .collect();
     let mut case = draft.finish()?;
     for generator in made {
         let was = case.built(Kind::ConfigMap, &generator.name);
-        let new: Vec<(String, Value)> = (0..1 + dice.below(2))
-            .map(|_| (format!("NEW_{}", dice.below(1000)), one_line(dice)))
+        let new: Vec<(String, Value)> = (0..1 + rng.below(2))
+            .map(|_| (format!("NEW_{}", rng.below(1000)), one_line(rng)))
             .collect();
         let is = with_data(&was, |data| data.extend(new));
         let source = if envs == 1 {
@@ -324,13 +324,13 @@ fn added(dice: &mut Dice, envs: usize, with_literals: bool, promise: Promise) ->
         if let Some((.., path)) = of_source {
             case.touches(path);
         }
-        case.becomes(&was, is, promise, dice);
+        case.becomes(&was, is, promise, rng);
     }
     Some(case)
 }
 
-fn cg_9(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn cg_9(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let count = draft.many();
     let made: Vec<Generator> = (0..count).map(|_| whole(&mut draft)).collect();
@@ -338,18 +338,18 @@ fn cg_9(dice: &mut Dice) -> Option<Case> {
     for generator in made {
         let was = case.built(Kind::ConfigMap, &generator.name);
         let mut is = was.clone();
-        match dice.below(3) {
+        match rng.below(3) {
             0 => is["binaryData"] = json!({"bytes": "AAEC"}),
-            1 => is["metadata"]["labels"]["example.com/new"] = word(dice).into(),
-            _ => is["metadata"]["annotations"]["example.com/new"] = sentence(dice).into(),
+            1 => is["metadata"]["labels"]["example.com/new"] = word(rng).into(),
+            _ => is["metadata"]["annotations"]["example.com/new"] = sentence(rng).into(),
         }
-        case.becomes(&was, is, REFUSED, dice);
+        case.becomes(&was, is, REFUSED, rng);
     }
     Some(case)
 }
 
-fn cg_10(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn cg_10(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     draft.surroundings();
     let count = draft.many();
     let made: Vec<Generator> = (0..count)
@@ -358,17 +358,17 @@ fn cg_10(dice: &mut Dice) -> Option<Case> {
     let mut case = draft.finish()?;
     for generator in made {
         let was = case.built(Kind::ConfigMap, &generator.name);
-        let (key, ..) = dice.pick(&generator.keys)?.clone();
-        let new = one_line(dice);
+        let (key, ..) = rng.pick(&generator.keys)?.clone();
+        let new = one_line(rng);
         let is = with_data(&was, |data| drop(data.insert(key, new)));
-        (is != was).then(|| case.becomes(&was, is, REFUSED, dice))?;
+        (is != was).then(|| case.becomes(&was, is, REFUSED, rng))?;
     }
     Some(case)
 }
 
 /// Values that inputs read otherwise than they are written, or cannot hold.
-fn awkward(dice: &mut Dice, source: Source) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn awkward(rng: &mut Rng, source: Source) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let count = draft.many();
     let made: Vec<Generator> = (0..count).map(|_| whole(&mut draft)).collect();
@@ -380,7 +380,7 @@ fn awkward(dice: &mut Dice, source: Source) -> Option<Case> {
             .iter()
             .filter(|(_, of, _)| *of == source)
             .collect();
-        let (key, _, path) = (*dice.pick(&keys)?).clone();
+        let (key, _, path) = (*rng.pick(&keys)?).clone();
         const ODD: [&str; 8] = [
             "two\nlines",
             "'quoted'",
@@ -391,24 +391,24 @@ fn awkward(dice: &mut Dice, source: Source) -> Option<Case> {
             "a\rb",
             "",
         ];
-        let new = match dice.below(3) {
-            0 => dice.one(&AWKWARD).to_owned(),
-            _ => dice.one(&ODD).to_owned(),
+        let new = match rng.below(3) {
+            0 => rng.one(&AWKWARD).to_owned(),
+            _ => rng.one(&ODD).to_owned(),
         };
         let is = with_data(&was, |data| drop(data.insert(key, new.into())));
         case.touches(&path);
         if is != was {
-            case.becomes(&was, is, Promise::Open(source.supplier()), dice);
+            case.becomes(&was, is, Promise::Open(source.supplier()), rng);
         }
     }
     (!case.happenings.is_empty()).then_some(case)
 }
 
-fn cg_14(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn cg_14(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let home = draft.home.clone();
-    let text = content(draft.dice);
+    let text = content(draft.rng);
     let path = format!("{home}/shared.txt");
     draft.file(&path, text.as_str().unwrap_or_default());
     let mut names = Vec::new();
@@ -423,8 +423,8 @@ fn cg_14(dice: &mut Dice) -> Option<Case> {
     }
     let mut case = draft.finish()?;
     case.touches(&path);
-    let new = content(dice);
-    let (count, promise) = match dice.once_in(2) {
+    let new = content(rng);
+    let (count, promise) = match rng.once_in(2) {
         true => (2, Promise::Lands(Supplier::Content)),
         false => (1, REFUSED),
     };
@@ -433,7 +433,7 @@ fn cg_14(dice: &mut Dice) -> Option<Case> {
         let is = with_data(&was, |data| {
             drop(data.insert("key".to_owned(), new.clone()));
         });
-        (is != was).then(|| case.becomes(&was, is, promise, dice))?;
+        (is != was).then(|| case.becomes(&was, is, promise, rng))?;
     }
     Some(case)
 }

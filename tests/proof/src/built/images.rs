@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::Row;
 use super::case::{Case, Promise, Supplier};
 use super::draft::{Draft, ROOT};
-use crate::dice::Dice;
+use crate::rng::Rng;
 use crate::rows::objects::{Kind, word};
 
 const LANDS: Promise = Promise::Lands(Supplier::Images);
@@ -16,21 +16,17 @@ const REFUSED: Promise = Promise::Refused(None);
 /// The rows of images.
 pub fn rows() -> Vec<Row> {
     vec![
-        Row::new(
-            "OV-2 tag",
-            "a tag goes to the entry that gives it",
-            |dice| {
-                let change = |it: &Reference, dice: &mut Dice| it.tagged(&tag(dice));
-                pinned(dice, entry_tag, change, LANDS)
-            },
-        ),
-        Row::new("OV-2 name", "a name and a tag go to their entry", |dice| {
-            let change = |_: &Reference, dice: &mut Dice| format!("{}:{}", word(dice), tag(dice));
-            pinned(dice, entry_name, change, LANDS)
+        Row::new("OV-2 tag", "a tag goes to the entry that gives it", |rng| {
+            let change = |it: &Reference, rng: &mut Rng| it.tagged(&tag(rng));
+            pinned(rng, entry_tag, change, LANDS)
         }),
-        Row::new("OV-2 digest", "a digest goes to its entry", |dice| {
-            let change = |it: &Reference, dice: &mut Dice| it.at(&digest(dice));
-            pinned(dice, entry_digest, change, LANDS)
+        Row::new("OV-2 name", "a name and a tag go to their entry", |rng| {
+            let change = |_: &Reference, rng: &mut Rng| format!("{}:{}", word(rng), tag(rng));
+            pinned(rng, entry_name, change, LANDS)
+        }),
+        Row::new("OV-2 digest", "a digest goes to its entry", |rng| {
+            let change = |it: &Reference, rng: &mut Rng| it.at(&digest(rng));
+            pinned(rng, entry_digest, change, LANDS)
         }),
         Row::new(
             "OV-4",
@@ -40,8 +36,8 @@ pub fn rows() -> Vec<Row> {
         Row::new(
             "OV-5",
             "a tag that looks like something else stays text",
-            |dice| {
-                let change = |it: &Reference, dice: &mut Dice| {
+            |rng| {
+                let change = |it: &Reference, rng: &mut Rng| {
                     const ODD: [&str; 9] = [
                         "1.10",
                         "007",
@@ -53,9 +49,9 @@ pub fn rows() -> Vec<Row> {
                         "1_000",
                         "on",
                     ];
-                    it.tagged(dice.one(&ODD))
+                    it.tagged(rng.one(&ODD))
                 };
-                pinned(dice, entry_tag, change, LANDS)
+                pinned(rng, entry_tag, change, LANDS)
             },
         ),
         Row::new(
@@ -66,21 +62,21 @@ pub fn rows() -> Vec<Row> {
         Row::new(
             "OV-6 pattern",
             "an entry whose name is an expression",
-            |dice| {
-                let change = |it: &Reference, dice: &mut Dice| it.tagged(&tag(dice));
-                pinned(dice, entry_pattern, change, LANDS)
+            |rng| {
+                let change = |it: &Reference, rng: &mut Rng| it.tagged(&tag(rng));
+                pinned(rng, entry_pattern, change, LANDS)
             },
         ),
         Row::new(
             "OV-7",
             "what the entry keeps from being said is refused",
-            |dice| {
-                if dice.once_in(2) {
-                    let change = |it: &Reference, _: &mut Dice| it.name.clone();
-                    pinned(dice, entry_tag, change, REFUSED)
+            |rng| {
+                if rng.once_in(2) {
+                    let change = |it: &Reference, _: &mut Rng| it.name.clone();
+                    pinned(rng, entry_tag, change, REFUSED)
                 } else {
-                    let change = |it: &Reference, dice: &mut Dice| it.tagged(&tag(dice));
-                    pinned(dice, entry_digest, change, REFUSED)
+                    let change = |it: &Reference, rng: &mut Rng| it.tagged(&tag(rng));
+                    pinned(rng, entry_digest, change, REFUSED)
                 }
             },
         ),
@@ -92,10 +88,10 @@ pub fn rows() -> Vec<Row> {
         Row::new(
             "OV-8 alone",
             "a change that would move another object is refused",
-            |dice| shared(dice, false),
+            |rng| shared(rng, false),
         ),
-        Row::new("OV-8", "objects that converge share one edit", |dice| {
-            shared(dice, true)
+        Row::new("OV-8", "objects that converge share one edit", |rng| {
+            shared(rng, true)
         }),
         Row::new(
             "OV-9",
@@ -160,33 +156,33 @@ pub(super) fn containers(value: &mut Value) -> Option<&mut Vec<Value>> {
     value.pointer_mut(at)?.as_array_mut()
 }
 
-pub(super) fn tag(dice: &mut Dice) -> String {
-    match dice.below(4) {
-        0 => format!("{}.{}", dice.below(9), dice.below(90)),
-        1 => dice.below(2000).to_string(),
-        _ => format!("v{}.{}", dice.below(9), dice.below(1_000_000)),
+pub(super) fn tag(rng: &mut Rng) -> String {
+    match rng.below(4) {
+        0 => format!("{}.{}", rng.below(9), rng.below(90)),
+        1 => rng.below(2000).to_string(),
+        _ => format!("v{}.{}", rng.below(9), rng.below(1_000_000)),
     }
 }
 
-fn digest(dice: &mut Dice) -> String {
-    format!("sha256:{:064x}", dice.number())
+fn digest(rng: &mut Rng) -> String {
+    format!("sha256:{:064x}", rng.number())
 }
 
-fn entry_tag(it: &Reference, dice: &mut Dice) -> Value {
-    json!({"name": it.name, "newTag": tag(dice)})
+fn entry_tag(it: &Reference, rng: &mut Rng) -> Value {
+    json!({"name": it.name, "newTag": tag(rng)})
 }
 
-fn entry_name(it: &Reference, dice: &mut Dice) -> Value {
-    json!({"name": it.name, "newName": word(dice), "newTag": tag(dice)})
+fn entry_name(it: &Reference, rng: &mut Rng) -> Value {
+    json!({"name": it.name, "newName": word(rng), "newTag": tag(rng)})
 }
 
-fn entry_digest(it: &Reference, dice: &mut Dice) -> Value {
-    json!({"name": it.name, "digest": digest(dice)})
+fn entry_digest(it: &Reference, rng: &mut Rng) -> Value {
+    json!({"name": it.name, "digest": digest(rng)})
 }
 
-fn entry_pattern(it: &Reference, dice: &mut Dice) -> Value {
+fn entry_pattern(it: &Reference, rng: &mut Rng) -> Value {
     let short = &it.name[..it.name.len() - 1];
-    json!({"name": format!("{short}[0-9]"), "newTag": tag(dice)})
+    json!({"name": format!("{short}[0-9]"), "newTag": tag(rng)})
 }
 
 /// A workload of a draft: its kind, its name, and one of its containers.
@@ -200,7 +196,7 @@ pub(super) struct Subject {
 impl Subject {
     /// Draws a workload, and returns the reference of one of its containers.
     pub(super) fn draw(draft: &mut Draft<'_>) -> Option<(Self, Value, Reference)> {
-        let kind = draft.dice.one(&[
+        let kind = draft.rng.one(&[
             Kind::Deployment,
             Kind::Deployment,
             Kind::StatefulSet,
@@ -211,7 +207,7 @@ impl Subject {
         ]);
         let mut value = draft.object(kind);
         let containers = containers(&mut value)?;
-        let container = draft.dice.below(containers.len());
+        let container = draft.rng.below(containers.len());
         let reference = Reference::read(containers[container]["image"].as_str()?);
         let name = value["metadata"]["name"].as_str()?.to_owned();
         let subject = Self {
@@ -227,21 +223,21 @@ impl Subject {
         &self,
         case: &mut Case,
         promise: Promise,
-        dice: &mut Dice,
-        change: impl Fn(&Reference, &mut Dice) -> String,
+        rng: &mut Rng,
+        change: impl Fn(&Reference, &mut Rng) -> String,
     ) -> Option<()> {
         let was = case.built(self.kind, &self.name);
         let mut is = was.clone();
         let image = &mut containers(&mut is)?[self.container]["image"];
-        let new = change(&Reference::read(image.as_str()?), dice);
+        let new = change(&Reference::read(image.as_str()?), rng);
         *image = new.into();
-        (is != was).then(|| case.becomes(&was, is, promise, dice))
+        (is != was).then(|| case.becomes(&was, is, promise, rng))
     }
 }
 
 /// Where entries stand: in the root, or with the objects.
 pub(super) fn entries_at(draft: &mut Draft<'_>) -> String {
-    match draft.dice.once_in(2) {
+    match draft.rng.once_in(2) {
         true => draft.home.clone(),
         false => ROOT.to_owned(),
     }
@@ -249,18 +245,18 @@ pub(super) fn entries_at(draft: &mut Draft<'_>) -> String {
 
 /// Some workloads, each with an entry, and a change of their images.
 fn pinned(
-    dice: &mut Dice,
-    entry: impl Fn(&Reference, &mut Dice) -> Value,
-    change: impl Fn(&Reference, &mut Dice) -> String,
+    rng: &mut Rng,
+    entry: impl Fn(&Reference, &mut Rng) -> Value,
+    change: impl Fn(&Reference, &mut Rng) -> String,
     promise: Promise,
 ) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let folder = entries_at(&mut draft);
     let mut subjects = Vec::new();
     for _ in 0..draft.many() {
         let (subject, value, reference) = Subject::draw(&mut draft)?;
-        let entry = entry(&reference, draft.dice);
+        let entry = entry(&reference, draft.rng);
         draft.entry(&folder, "images", entry);
         draft.put(value);
         subjects.push(subject);
@@ -269,13 +265,13 @@ fn pinned(
     let mut case = draft.finish()?;
     case.touches(&path);
     for subject in subjects {
-        subject.runs(&mut case, promise, dice, &change)?;
+        subject.runs(&mut case, promise, rng, &change)?;
     }
     Some(case)
 }
 
-fn ov_4(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ov_4(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let folder = entries_at(&mut draft);
     let mut subjects = Vec::new();
@@ -285,7 +281,7 @@ fn ov_4(dice: &mut Dice) -> Option<Case> {
             let image = &mut containers(&mut value)?[subject.container]["image"];
             *image = reference.tagged("1").into();
         }
-        let entry = json!({"name": reference.name, "newName": word(draft.dice)});
+        let entry = json!({"name": reference.name, "newName": word(draft.rng)});
         draft.entry(&folder, "images", entry);
         let put = draft.put(value);
         subjects.push((subject, put));
@@ -293,24 +289,22 @@ fn ov_4(dice: &mut Dice) -> Option<Case> {
     let mut case = draft.finish()?;
     for (subject, put) in subjects {
         case.touches(&put.path);
-        subject.runs(&mut case, IN_DOCUMENT, dice, |it, dice| {
-            it.tagged(&tag(dice))
-        })?;
+        subject.runs(&mut case, IN_DOCUMENT, rng, |it, rng| it.tagged(&tag(rng)))?;
     }
     Some(case)
 }
 
-fn ov_6_chain(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ov_6_chain(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let mut subjects = Vec::new();
     let below = draft.home.clone();
     for _ in 0..draft.many() {
         let (subject, value, reference) = Subject::draw(&mut draft)?;
-        let between = word(draft.dice);
-        let first = json!({"name": reference.name, "newName": between, "newTag": tag(draft.dice)});
+        let between = word(draft.rng);
+        let first = json!({"name": reference.name, "newName": between, "newTag": tag(draft.rng)});
         draft.entry(&below, "images", first);
-        let second = entry_tag(&Reference::read(&between), draft.dice);
+        let second = entry_tag(&Reference::read(&between), draft.rng);
         draft.entry(ROOT, "images", second);
         draft.put(value);
         subjects.push(subject);
@@ -319,13 +313,13 @@ fn ov_6_chain(dice: &mut Dice) -> Option<Case> {
     let mut case = draft.finish()?;
     case.touches(&path);
     for subject in subjects {
-        subject.runs(&mut case, LANDS, dice, |it, dice| it.tagged(&tag(dice)))?;
+        subject.runs(&mut case, LANDS, rng, |it, rng| it.tagged(&tag(rng)))?;
     }
     Some(case)
 }
 
-fn ov_7_differ(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ov_7_differ(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let folder = entries_at(&mut draft);
     let (subject, mut value, reference) = Subject::draw(&mut draft)?;
@@ -334,33 +328,33 @@ fn ov_7_differ(dice: &mut Dice) -> Option<Case> {
     second["name"] = "second".into();
     containers_of.push(second);
     let last = containers_of.len() - 1;
-    let entry = entry_tag(&reference, draft.dice);
+    let entry = entry_tag(&reference, draft.rng);
     draft.entry(&folder, "images", entry);
     draft.put(value);
     let mut case = draft.finish()?;
     let was = case.built(subject.kind, &subject.name);
     let mut is = was.clone();
     for at in [subject.container, last] {
-        let new = format!("{}-{at}", tag(dice));
+        let new = format!("{}-{at}", tag(rng));
         containers(&mut is)?[at]["image"] = reference.tagged(&new).into();
     }
-    case.becomes(&was, is, REFUSED, dice);
+    case.becomes(&was, is, REFUSED, rng);
     Some(case)
 }
 
 /// Workloads with one image and one entry.
-fn shared(dice: &mut Dice, converge: bool) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn shared(rng: &mut Rng, converge: bool) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let folder = entries_at(&mut draft);
     let (first, value, reference) = Subject::draw(&mut draft)?;
-    let entry = entry_tag(&reference, draft.dice);
+    let entry = entry_tag(&reference, draft.rng);
     draft.entry(&folder, "images", entry);
     draft.put(value);
     let mut subjects = vec![first];
     for _ in 0..draft.many() {
         let (other, mut value, _) = Subject::draw(&mut draft)?;
-        let own = tag(draft.dice);
+        let own = tag(draft.rng);
         containers(&mut value)?[other.container]["image"] = reference.tagged(&own).into();
         draft.put(value);
         subjects.push(other);
@@ -368,22 +362,22 @@ fn shared(dice: &mut Dice, converge: bool) -> Option<Case> {
     let path = draft.kustomization(&folder);
     let mut case = draft.finish()?;
     case.touches(&path);
-    let new = tag(dice);
+    let new = tag(rng);
     let (count, promise) = match converge {
         true => (subjects.len(), LANDS),
         false => (subjects.len() - 1, REFUSED),
     };
     for subject in &subjects[..count] {
-        subject.runs(&mut case, promise, dice, |it, _| it.tagged(&new))?;
+        subject.runs(&mut case, promise, rng, |it, _| it.tagged(&new))?;
     }
     Some(case)
 }
 
-fn ov_9(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ov_9(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.bystanders();
     let (_, value, reference) = Subject::draw(&mut draft)?;
-    let entry = entry_tag(&reference, draft.dice);
+    let entry = entry_tag(&reference, draft.rng);
     draft.entry(ROOT, "images", entry);
     draft.put(value);
     let (other, mut overridden, _) = Subject::draw(&mut draft)?;
@@ -395,14 +389,14 @@ fn ov_9(dice: &mut Dice) -> Option<Case> {
     case.comes(
         overridden,
         Promise::Refused(Some(IssueKind::KustomizeRenderRefused)),
-        dice,
+        rng,
     );
-    case.comes(free, Promise::Lands(Supplier::List), dice);
+    case.comes(free, Promise::Lands(Supplier::List), rng);
     Some(case)
 }
 
-fn ov_11(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn ov_11(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     draft.surroundings();
     let mut subjects = Vec::new();
     for _ in 0..draft.many() {
@@ -410,7 +404,7 @@ fn ov_11(dice: &mut Dice) -> Option<Case> {
         draft.put(value);
         subjects.push(subject);
     }
-    if draft.dice.once_in(2) {
+    if draft.rng.once_in(2) {
         let entry = json!({"name": "unrelated", "newTag": "1"});
         draft.entry(ROOT, "images", entry);
     }
@@ -419,24 +413,24 @@ fn ov_11(dice: &mut Dice) -> Option<Case> {
     case.touches(&path);
     let promise = Promise::Lands(Supplier::NewEntry);
     for subject in subjects {
-        match dice.below(3) {
-            0 => subject.runs(&mut case, promise, dice, |it, dice| it.at(&digest(dice)))?,
-            1 => subject.runs(&mut case, promise, dice, |_, dice| {
-                format!("{}:{}", word(dice), tag(dice))
+        match rng.below(3) {
+            0 => subject.runs(&mut case, promise, rng, |it, rng| it.at(&digest(rng)))?,
+            1 => subject.runs(&mut case, promise, rng, |_, rng| {
+                format!("{}:{}", word(rng), tag(rng))
             })?,
-            _ => subject.runs(&mut case, promise, dice, |it, dice| it.tagged(&tag(dice)))?,
+            _ => subject.runs(&mut case, promise, rng, |it, rng| it.tagged(&tag(rng)))?,
         }
     }
     Some(case)
 }
 
-fn ov_11_entry(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn ov_11_entry(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     draft.surroundings();
     let mut subjects = Vec::new();
     for _ in 0..draft.many() {
         let (subject, value, reference) = Subject::draw(&mut draft)?;
-        let entry = entry_tag(&reference, draft.dice);
+        let entry = entry_tag(&reference, draft.rng);
         draft.entry(ROOT, "images", entry);
         draft.put(value);
         subjects.push(subject);
@@ -445,7 +439,7 @@ fn ov_11_entry(dice: &mut Dice) -> Option<Case> {
     let mut case = draft.finish()?;
     case.touches(&path);
     for subject in subjects {
-        subject.runs(&mut case, LANDS, dice, |it, dice| it.tagged(&tag(dice)))?;
+        subject.runs(&mut case, LANDS, rng, |it, rng| it.tagged(&tag(rng)))?;
     }
     Some(case)
 }
@@ -456,18 +450,18 @@ fn in_both(case: &Case, subject: &Subject) -> Vec<Value> {
     case.before.iter().filter(is_it).cloned().collect()
 }
 
-fn ov_14(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::two_roots(dice);
+fn ov_14(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::two_roots(rng);
     let home = draft.home.clone();
     let (subject, value, reference) = Subject::draw(&mut draft)?;
-    let entry = entry_tag(&reference, draft.dice);
+    let entry = entry_tag(&reference, draft.rng);
     draft.entry(&home, "images", entry);
     draft.put(value);
     let path = draft.kustomization(&home);
     let mut case = draft.finish()?;
     case.touches(&path);
-    let agree = dice.once_in(2);
-    let new = tag(dice);
+    let agree = rng.once_in(2);
+    let new = tag(rng);
     let (count, promise) = match agree {
         true => (2, LANDS),
         false => (1, Promise::Refused(Some(IssueKind::WriteFanIn))),
@@ -475,28 +469,28 @@ fn ov_14(dice: &mut Dice) -> Option<Case> {
     for was in in_both(&case, &subject).into_iter().take(count) {
         let mut is = was.clone();
         containers(&mut is)?[subject.container]["image"] = reference.tagged(&new).into();
-        (is != was).then(|| case.becomes(&was, is, promise, dice))?;
+        (is != was).then(|| case.becomes(&was, is, promise, rng))?;
     }
     Some(case)
 }
 
-fn ov_14_own(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::two_roots(dice);
+fn ov_14_own(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::two_roots(rng);
     let (subject, value, reference) = Subject::draw(&mut draft)?;
     for root in ["live/dev", "live/prod"] {
-        let entry = entry_tag(&reference, draft.dice);
+        let entry = entry_tag(&reference, draft.rng);
         draft.entry(root, "images", entry);
     }
     draft.put(value);
     let paths = ["live/dev", "live/prod"].map(|root| draft.kustomization(root));
     let mut case = draft.finish()?;
-    let count = 1 + dice.below(2);
+    let count = 1 + rng.below(2);
     for (was, path) in in_both(&case, &subject).into_iter().zip(paths).take(count) {
         case.touches(&path);
         let mut is = was.clone();
-        let new = tag(dice);
+        let new = tag(rng);
         containers(&mut is)?[subject.container]["image"] = reference.tagged(&new).into();
-        (is != was).then(|| case.becomes(&was, is, LANDS, dice))?;
+        (is != was).then(|| case.becomes(&was, is, LANDS, rng))?;
     }
     Some(case)
 }

@@ -137,7 +137,7 @@ fn committed(before: &Files, outcome: &Outcome) -> Result<Files, String> {
         match &edit.content {
             FileContent::Plain(bytes) => drop(after.insert(path.to_owned(), bytes.clone())),
             FileContent::Removed => drop(after.remove(path)),
-            FileContent::Sealed(_) => return Err(format!("{path} is encrypted")),
+            FileContent::Encrypted(_) => return Err(format!("{path} is encrypted")),
         }
     }
     Ok(after)
@@ -241,7 +241,9 @@ fn compare(case: &Case, landed: &[Happening], after: &Files) -> Result<(), Strin
         budget = budget
             .checked_sub(distance)
             .ok_or_else(|| format!("{path} changes in {distance} lines"))?;
-        let lost = remarks(&old).filter(|remark| !new.contains(remark)).count();
+        let lost = comments(&old)
+            .filter(|remark| !new.contains(remark))
+            .count();
         if lost > gone {
             return Err(format!("{path} loses {lost} remarks"));
         }
@@ -276,7 +278,7 @@ fn new_text(case: &Case, new: Option<&Vec<u8>>) -> Result<(), String> {
     }
 }
 
-fn remarks(text: &str) -> impl Iterator<Item = &str> {
+fn comments(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter_map(|line| {
         let at = line.find("# remark ")?;
         Some(line[at..].trim_end())

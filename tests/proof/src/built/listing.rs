@@ -10,7 +10,7 @@ use super::context::newcomer;
 use super::draft::{Draft, Put, ROOT};
 use super::generators::generator;
 use super::replicas::name_of;
-use crate::dice::Dice;
+use crate::rng::Rng;
 use crate::rows::objects::{Kind, object, word};
 
 const LANDS: Promise = Promise::Lands(Supplier::List);
@@ -58,11 +58,11 @@ pub fn rows() -> Vec<Row> {
 }
 
 fn arrive(draft: Draft<'_>, news: Vec<Value>, path: &str) -> Option<Case> {
-    let mut dice = draft.dice.clone();
+    let mut rng = draft.rng.clone();
     let mut case = draft.finish()?;
     case.touches(path);
     for value in news {
-        case.comes(value, LANDS, &mut dice);
+        case.comes(value, LANDS, &mut rng);
     }
     Some(case)
 }
@@ -79,15 +79,15 @@ fn place(draft: &mut Draft<'_>, default: Option<&str>, use_kustomize: Option<boo
     draft.policy.placement = read.expect("the templates of a case are valid");
 }
 
-fn rg_1(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn rg_1(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.home = ROOT.to_owned();
     draft.bystanders();
     draft.list(ROOT, "below");
     draft.home = "live/below".to_owned();
     draft.set("live/below", "resources", json!([]));
     draft.bystanders();
-    let template = draft.dice.one(&[
+    let template = draft.rng.one(&[
         "below/{namespace}/{group}/{resource}/{name}.yaml",
         "below/{namespace}-{group}-{resource}-{name}.yaml",
     ]);
@@ -97,8 +97,8 @@ fn rg_1(dice: &mut Dice) -> Option<Case> {
     arrive(draft, news, &path)
 }
 
-fn rg_2(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn rg_2(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.bystanders();
     let value = draft.object(Kind::ConfigMap);
     draft.put_alone(value);
@@ -107,18 +107,18 @@ fn rg_2(dice: &mut Dice) -> Option<Case> {
     arrive(draft, news, &path)
 }
 
-fn rg_2_labelled(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn rg_2_labelled(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.bystanders();
-    let of = word(draft.dice);
-    match draft.dice.once_in(2) {
+    let of = word(draft.rng);
+    match draft.rng.once_in(2) {
         true => draft.entry(ROOT, "labels", json!({"pairs": {"example.com/of": of}})),
         false => draft.set(ROOT, "commonAnnotations", json!({"example.com/of": of})),
     }
     // Annotations reach templates as well, so kinds without one are taken.
     let mut news = Vec::new();
     for _ in 0..draft.many() {
-        let kind = draft.dice.one(&[
+        let kind = draft.rng.one(&[
             Kind::ConfigMap,
             Kind::Service,
             Kind::ClusterRole,
@@ -135,9 +135,9 @@ fn rg_2_labelled(dice: &mut Dice) -> Option<Case> {
     arrive(draft, news, &path)
 }
 
-fn rg_5(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::bare(dice);
-    match draft.dice.once_in(3) {
+fn rg_5(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::bare(rng);
+    match draft.rng.once_in(3) {
         true => draft.set(ROOT, "resources", Value::Null),
         false => draft.clear(ROOT, "resources"),
     }
@@ -147,10 +147,10 @@ fn rg_5(dice: &mut Dice) -> Option<Case> {
     arrive(draft, news, &path)
 }
 
-fn rg_6(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::plain(dice);
-    for _ in 0..draft.dice.below(4) {
-        let kind = Kind::draw(draft.dice);
+fn rg_6(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::plain(rng);
+    for _ in 0..draft.rng.below(4) {
+        let kind = Kind::draw(draft.rng);
         let value = draft.object(kind);
         draft.put(value);
     }
@@ -159,8 +159,8 @@ fn rg_6(dice: &mut Dice) -> Option<Case> {
     arrive(draft, news, "live/kustomization.yaml")
 }
 
-fn rg_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::bare(dice);
+fn rg_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::bare(rng);
     draft.move_root("live/below");
     draft.bystanders();
     place(
@@ -169,16 +169,16 @@ fn rg_7(dice: &mut Dice) -> Option<Case> {
         Some(true),
     );
     let news = newcomers(&mut draft);
-    let mut dice = draft.dice.clone();
+    let mut rng = draft.rng.clone();
     let mut case = draft.finish()?;
     for value in news {
-        case.comes(value, Promise::Refused(None), &mut dice);
+        case.comes(value, Promise::Refused(None), &mut rng);
     }
     Some(case)
 }
 
-fn ro_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn ro_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     draft.bystanders();
     let news = newcomers(&mut draft);
     let path = draft.kustomization(ROOT);
@@ -193,20 +193,20 @@ fn goes(case: &mut Case, put: &Put, promise: Promise) {
     }
 }
 
-fn dl_5(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_5(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let mut all = Vec::new();
-    for _ in 0..1 + draft.dice.below(2) {
+    for _ in 0..1 + draft.rng.below(2) {
         let first = draft.object(Kind::Service);
         let first = draft.put_alone(first);
         let mut puts = vec![first.clone()];
         for _ in 0..draft.many() {
-            let kind = Kind::draw(draft.dice);
+            let kind = Kind::draw(draft.rng);
             let value = draft.object(kind);
             puts.push(draft.put_into(&first.path, value));
         }
-        let stays = draft.dice.below(puts.len());
+        let stays = draft.rng.below(puts.len());
         puts.remove(stays);
         all.extend(puts);
     }
@@ -218,14 +218,14 @@ fn dl_5(dice: &mut Dice) -> Option<Case> {
     Some(case)
 }
 
-fn dl_6(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_6(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let stays = draft.object(Kind::ConfigMap);
     draft.put_alone(stays);
     let mut puts = Vec::new();
     for _ in 0..draft.many() {
-        let kind = Kind::draw(draft.dice);
+        let kind = Kind::draw(draft.rng);
         let value = draft.object(kind);
         puts.push(draft.put_alone(value));
     }
@@ -240,15 +240,15 @@ fn dl_6(dice: &mut Dice) -> Option<Case> {
     Some(case)
 }
 
-fn dl_6_shared(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::two_roots(dice);
+fn dl_6_shared(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::two_roots(rng);
     let stays = draft.object(Kind::ConfigMap);
     draft.put_alone(stays);
     let value = draft.object(Kind::Service);
     let put = draft.put_alone(value);
     let home = draft.home.clone();
     let path = draft.kustomization(&home);
-    let is_first = draft.dice.once_in(2);
+    let is_first = draft.rng.once_in(2);
     let mut case = draft.finish()?;
     case.touches(&path);
     case.touches(&put.path);
@@ -257,11 +257,11 @@ fn dl_6_shared(dice: &mut Dice) -> Option<Case> {
     Some(case)
 }
 
-fn dl_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::bare(dice);
+fn dl_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::bare(rng);
     let mut puts = Vec::new();
     for _ in 0..draft.many() {
-        let kind = Kind::draw(draft.dice);
+        let kind = Kind::draw(draft.rng);
         let value = draft.object(kind);
         puts.push(draft.put_alone(value));
     }
@@ -275,15 +275,15 @@ fn dl_7(dice: &mut Dice) -> Option<Case> {
     Some(case)
 }
 
-fn dl_9(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_9(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let mut puts = Vec::new();
-    for _ in 0..1 + draft.dice.below(2) {
+    for _ in 0..1 + draft.rng.below(2) {
         let name = draft.name("scaled");
-        let value = object(Kind::Deployment, &name, draft.dice);
+        let value = object(Kind::Deployment, &name, draft.rng);
         let put = draft.put_alone(value);
-        match draft.dice.once_in(2) {
+        match draft.rng.once_in(2) {
             true => {
                 let entry = json!({"name": name_of(&put.value), "count": 3});
                 draft.entry(ROOT, "replicas", entry);

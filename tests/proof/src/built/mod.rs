@@ -20,7 +20,7 @@ pub mod draft;
 pub mod judge;
 pub mod table;
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 use case::Case;
 
 pub use absence::rows as absence;
@@ -55,7 +55,7 @@ pub struct Row {
     /// What they promise, in a few words.
     pub what: &'static str,
     /// Draws a case; nothing where the draw gives none.
-    pub draw: fn(&mut Dice) -> Option<Case>,
+    pub draw: fn(&mut Rng) -> Option<Case>,
 }
 
 impl Row {
@@ -63,7 +63,7 @@ impl Row {
     pub const fn new(
         rules: &'static str,
         what: &'static str,
-        draw: fn(&mut Dice) -> Option<Case>,
+        draw: fn(&mut Rng) -> Option<Case>,
     ) -> Self {
         Self { rules, what, draw }
     }

@@ -7,7 +7,7 @@ use super::Row;
 use super::case::{Case, Promise, Supplier};
 use super::draft::{Draft, ROOT};
 use super::images::entries_at;
-use crate::dice::Dice;
+use crate::rng::Rng;
 use crate::rows::objects::Kind;
 
 const LANDS: Promise = Promise::Lands(Supplier::Replicas);
@@ -22,11 +22,11 @@ const GOVERNED: [Kind; 3] = [
 /// The rows of counts.
 pub fn rows() -> Vec<Row> {
     vec![
-        Row::new("OV-2 count", "kubectl scale changes the entry", |dice| {
-            governed(dice, true)
+        Row::new("OV-2 count", "kubectl scale changes the entry", |rng| {
+            governed(rng, true)
         }),
-        Row::new("OV-10", "and the document stays without a count", |dice| {
-            governed(dice, false)
+        Row::new("OV-10", "and the document stays without a count", |rng| {
+            governed(rng, false)
         }),
         Row::new(
             "OV-12",
@@ -48,8 +48,8 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-fn count(dice: &mut Dice) -> Value {
-    (50 + dice.below(40)).into()
+fn count(rng: &mut Rng) -> Value {
+    (50 + rng.below(40)).into()
 }
 
 /// Returns the name of an object.
@@ -64,27 +64,27 @@ fn scale(
     name: &str,
     to: Value,
     promise: Promise,
-    dice: &mut Dice,
+    rng: &mut Rng,
 ) -> Option<()> {
     let was = case.built(kind, name);
     let mut is = was.clone();
     is["spec"]["replicas"] = to;
-    (is != was).then(|| case.becomes(&was, is, promise, dice))
+    (is != was).then(|| case.becomes(&was, is, promise, rng))
 }
 
-fn governed(dice: &mut Dice, written: bool) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn governed(rng: &mut Rng, written: bool) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let folder = entries_at(&mut draft);
     let mut subjects = Vec::new();
     for _ in 0..draft.many() {
-        let kind = draft.dice.one(&GOVERNED);
+        let kind = draft.rng.one(&GOVERNED);
         let mut value = draft.object(kind);
         if !written {
             value["spec"].as_object_mut()?.remove("replicas");
         }
         let name = name_of(&value);
-        let entry = json!({"name": name, "count": draft.dice.below(9)});
+        let entry = json!({"name": name, "count": draft.rng.below(9)});
         draft.entry(&folder, "replicas", entry);
         draft.put(value);
         subjects.push((kind, name));
@@ -93,19 +93,19 @@ fn governed(dice: &mut Dice, written: bool) -> Option<Case> {
     let mut case = draft.finish()?;
     case.touches(&path);
     for (kind, name) in subjects {
-        let to = count(dice);
-        scale(&mut case, kind, &name, to, LANDS, dice)?;
+        let to = count(rng);
+        scale(&mut case, kind, &name, to, LANDS, rng)?;
     }
     Some(case)
 }
 
-fn ov_12(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ov_12(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let folder = entries_at(&mut draft);
     let value = draft.object(Kind::Deployment);
     let name = name_of(&value);
-    let entry = json!({"name": name, "count": draft.dice.below(9)});
+    let entry = json!({"name": name, "count": draft.rng.below(9)});
     draft.entry(&folder, "replicas", entry);
     draft.put(value);
     let mut rollout = draft.object(Kind::Rollout);
@@ -114,30 +114,30 @@ fn ov_12(dice: &mut Dice) -> Option<Case> {
     let path = draft.kustomization(&folder);
     let mut case = draft.finish()?;
     case.touches(&put.path);
-    let to = count(dice);
+    let to = count(rng);
     scale(
         &mut case,
         Kind::Rollout,
         &name,
         to,
         Promise::Lands(Supplier::Document),
-        dice,
+        rng,
     )?;
-    if dice.once_in(2) {
+    if rng.once_in(2) {
         case.touches(&path);
-        let to = count(dice);
-        scale(&mut case, Kind::Deployment, &name, to, LANDS, dice)?;
+        let to = count(rng);
+        scale(&mut case, Kind::Deployment, &name, to, LANDS, rng)?;
     }
     Some(case)
 }
 
-fn ov_8(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ov_8(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let folder = entries_at(&mut draft);
     let value = draft.object(Kind::Deployment);
     let name = name_of(&value);
-    let entry = json!({"name": name, "count": draft.dice.below(9)});
+    let entry = json!({"name": name, "count": draft.rng.below(9)});
     draft.entry(&folder, "replicas", entry);
     draft.put(value);
     let mut other = draft.object(Kind::StatefulSet);
@@ -146,10 +146,10 @@ fn ov_8(dice: &mut Dice) -> Option<Case> {
     let path = draft.kustomization(&folder);
     let mut case = draft.finish()?;
     case.touches(&path);
-    let to = count(dice);
-    if dice.once_in(2) {
-        scale(&mut case, Kind::Deployment, &name, to.clone(), LANDS, dice)?;
-        scale(&mut case, Kind::StatefulSet, &name, to, LANDS, dice)?;
+    let to = count(rng);
+    if rng.once_in(2) {
+        scale(&mut case, Kind::Deployment, &name, to.clone(), LANDS, rng)?;
+        scale(&mut case, Kind::StatefulSet, &name, to, LANDS, rng)?;
     } else {
         scale(
             &mut case,
@@ -157,18 +157,18 @@ fn ov_8(dice: &mut Dice) -> Option<Case> {
             &name,
             to,
             Promise::Refused(None),
-            dice,
+            rng,
         )?;
     }
     Some(case)
 }
 
-fn ov_4(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ov_4(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let mut subjects = Vec::new();
     for _ in 0..draft.many() {
-        let kind = draft.dice.one(&GOVERNED);
+        let kind = draft.rng.one(&GOVERNED);
         let value = draft.object(kind);
         let put = draft.put(value);
         subjects.push((kind, put));
@@ -176,69 +176,69 @@ fn ov_4(dice: &mut Dice) -> Option<Case> {
     let mut case = draft.finish()?;
     for (kind, put) in subjects {
         case.touches(&put.path);
-        let to = count(dice);
+        let to = count(rng);
         let promise = Promise::Lands(Supplier::Document);
-        scale(&mut case, kind, &name_of(&put.value), to, promise, dice)?;
+        scale(&mut case, kind, &name_of(&put.value), to, promise, rng)?;
     }
     Some(case)
 }
 
-fn ov_11(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::overlay(dice);
+fn ov_11(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::overlay(rng);
     draft.surroundings();
     let mut subjects = Vec::new();
     for _ in 0..draft.many() {
-        let kind = draft.dice.one(&GOVERNED);
+        let kind = draft.rng.one(&GOVERNED);
         let mut value = draft.object(kind);
-        if draft.dice.once_in(3) {
+        if draft.rng.once_in(3) {
             value["spec"].as_object_mut()?.remove("replicas");
         }
         let name = name_of(&value);
         draft.put(value);
         subjects.push((kind, name));
     }
-    if draft.dice.once_in(2) {
+    if draft.rng.once_in(2) {
         let (_, name) = subjects.first()?;
-        let entry = json!({"name": name, "count": draft.dice.below(9)});
+        let entry = json!({"name": name, "count": draft.rng.below(9)});
         draft.entry(ROOT, "replicas", entry);
     }
     let path = draft.kustomization(ROOT);
     let mut case = draft.finish()?;
     case.touches(&path);
     for (kind, name) in subjects {
-        let to = count(dice);
+        let to = count(rng);
         scale(
             &mut case,
             kind,
             &name,
             to,
             Promise::Lands(Supplier::NewEntry),
-            dice,
+            rng,
         )?;
     }
     Some(case)
 }
 
-fn ov_14(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::two_roots(dice);
+fn ov_14(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::two_roots(rng);
     let home = draft.home.clone();
     let value = draft.object(Kind::Deployment);
     let name = name_of(&value);
-    let entry = json!({"name": name, "count": draft.dice.below(9)});
+    let entry = json!({"name": name, "count": draft.rng.below(9)});
     draft.entry(&home, "replicas", entry);
     draft.put(value);
     let path = draft.kustomization(&home);
     let mut case = draft.finish()?;
     case.touches(&path);
-    let (count_of, promise) = match dice.once_in(2) {
+    let (count_of, promise) = match rng.once_in(2) {
         true => (2, LANDS),
         false => (1, Promise::Refused(Some(IssueKind::WriteFanIn))),
     };
-    let to = count(dice);
+    let to = count(rng);
     for was in case.before.clone().into_iter().take(count_of) {
         let mut is = was.clone();
         is["spec"]["replicas"] = to.clone();
-        (is != was).then(|| case.becomes(&was, is, promise, dice))?;
+        (is != was).then(|| case.becomes(&was, is, promise, rng))?;
     }
     Some(case)
 }

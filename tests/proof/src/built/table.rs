@@ -56,8 +56,8 @@ fn line(row: Row, effort: Effort, oracle: &mut Oracle) -> Result<Line> {
         // A folder that is not built proves nothing.
         let most = 20 + 4 * u64::try_from(line.folders)?;
         ensure!(number < most, "{} draws no cases", row.rules);
-        let mut dice = effort.dice(row.rules, number);
-        let Some(mut case) = (row.draw)(&mut dice) else {
+        let mut rng = effort.rng(row.rules, number);
+        let Some(mut case) = (row.draw)(&mut rng) else {
             continue;
         };
         case.number = number;

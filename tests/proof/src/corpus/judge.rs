@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::{Report, Text};
 use crate::change::Change;
-use crate::dice::Dice;
 use crate::oracle::{Answer, Oracle};
+use crate::rng::Rng;
 
 /// How many edits each document gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,12 +46,12 @@ pub fn judge(
         let answers = oracle.ask(&questions)?;
         for (index, (text, answer)) in batch.iter().zip(&answers).enumerate() {
             let index = u64::try_from(start + index).unwrap_or_default();
-            let dice = Dice::new(seed ^ index.wrapping_mul(0x1_0000_0001));
-            Judge {
+            let rng = Rng::new(seed ^ index.wrapping_mul(0x1_0000_0001));
+            CorpusOracle {
                 text,
                 oracle,
                 report,
-                dice,
+                rng,
             }
             .text(answer, effort)?;
         }
@@ -60,11 +60,11 @@ pub fn judge(
     Ok(())
 }
 
-struct Judge<'a> {
+struct CorpusOracle<'a> {
     text: &'a Text,
     oracle: &'a mut Oracle,
     report: &'a mut Report,
-    dice: Dice,
+    rng: Rng,
 }
 
 /// An edit that was made and has to be judged.
@@ -74,7 +74,7 @@ struct Edited {
     wanted: Vec<Value>,
 }
 
-impl Judge<'_> {
+impl CorpusOracle<'_> {
     fn wrong(&mut self, what: &str) {
         let what: String = what.chars().take(2000).collect();
         self.report
@@ -167,10 +167,10 @@ impl Judge<'_> {
         }
         let kinds: Vec<Change> = match effort {
             Effort::Every => Change::ALL.to_vec(),
-            Effort::Some(count) => (0..count).map(|_| self.dice.one(&Change::ALL)).collect(),
+            Effort::Some(count) => (0..count).map(|_| self.rng.one(&Change::ALL)).collect(),
         };
         for kind in kinds {
-            let Some(wanted) = kind.apply(&documents[index], &mut self.dice) else {
+            let Some(wanted) = kind.apply(&documents[index], &mut self.rng) else {
                 continue;
             };
             self.report.edits += 1;

@@ -4,7 +4,7 @@
 //! line ends, a byte order mark, no last line break, remarks and blank lines where lines begin.
 
 use super::Text;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The files that a tree is made of, by name.
 type Originals = &'static [(&'static str, &'static str)];
@@ -26,13 +26,13 @@ const PLATFORM: Originals = originals!("platform": "anchors", "wide", "flow", "m
 
 /// One repository for many applications, a folder each, written with care and comments.
 pub fn apps(folders: usize, seed: u64) -> Vec<Text> {
-    let tidy = |text: String, _: &mut Dice| text;
+    let tidy = |text: String, _: &mut Rng| text;
     tree("apps", APPS, folders, seed, tidy)
 }
 
 /// What a templating tool wrote.
 pub fn rendered(folders: usize, seed: u64) -> Vec<Text> {
-    let tidy = |text: String, _: &mut Dice| text;
+    let tidy = |text: String, _: &mut Rng| text;
     tree("rendered", RENDERED, folders, seed, tidy)
 }
 
@@ -46,23 +46,23 @@ fn tree(
     originals: Originals,
     folders: usize,
     seed: u64,
-    vary: impl Fn(String, &mut Dice) -> String,
+    vary: impl Fn(String, &mut Rng) -> String,
 ) -> Vec<Text> {
-    let mut dice = Dice::new(seed);
+    let mut rng = Rng::new(seed);
     let mut texts = Vec::with_capacity(folders * originals.len());
     for folder in 0..folders {
         let unit = format!(
             "{}-{folder}",
-            dice.one(&["cart", "mail", "auth", "search", "pay"])
+            rng.one(&["cart", "mail", "auth", "search", "pay"])
         );
         for (file, original) in originals {
             let text = original
                 .replace("NAME", &unit)
-                .replace("TEAM", dice.one(&["red", "blue", "sre"]))
-                .replace("NUMBER", &dice.below(60).to_string());
+                .replace("TEAM", rng.one(&["red", "blue", "sre"]))
+                .replace("NUMBER", &rng.below(60).to_string());
             texts.push(Text {
                 name: format!("{name}/{unit}/{file}"),
-                bytes: vary(text, &mut dice),
+                bytes: vary(text, &mut rng),
             });
         }
     }
@@ -70,26 +70,26 @@ fn tree(
 }
 
 /// Writes a text as another person would have on another system.
-fn vary(text: String, dice: &mut Dice) -> String {
-    let mut text = match dice.below(4) {
-        0 => remarks(&text, dice),
+fn vary(text: String, rng: &mut Rng) -> String {
+    let mut text = match rng.below(4) {
+        0 => comments(&text, rng),
         1 => format!("# Copyright\n\n{text}"),
         _ => text,
     };
-    if dice.once_in(3) {
+    if rng.once_in(3) {
         text.truncate(text.trim_end_matches('\n').len());
     }
-    if dice.once_in(3) {
+    if rng.once_in(3) {
         text = text.replace('\n', "\r\n");
     }
-    if dice.once_in(4) {
+    if rng.once_in(4) {
         text.insert(0, '\u{feff}');
     }
     text
 }
 
 /// Puts remarks and blank lines before lines that begin something.
-fn remarks(text: &str, dice: &mut Dice) -> String {
+fn comments(text: &str, rng: &mut Rng) -> String {
     // Inside text of several lines they would belong to the text.
     if text.contains(['|', '>', '\\', '%']) || text.contains("  folded") {
         return text.to_owned();
@@ -97,9 +97,9 @@ fn remarks(text: &str, dice: &mut Dice) -> String {
     let mut out = String::new();
     for line in text.lines() {
         let indent = &line[..line.len() - line.trim_start_matches(' ').len()];
-        match dice.below(8) {
+        match rng.below(8) {
             0 => out.push('\n'),
-            1 => out.push_str(&format!("{indent}# remark {}\n", dice.below(100))),
+            1 => out.push_str(&format!("{indent}# remark {}\n", rng.below(100))),
             _ => {}
         }
         out.push_str(line);

@@ -2,7 +2,7 @@
 
 use crate::change::{AWKWARD, LINES};
 use crate::corpus::{Text, trees};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// Pieces that the syntax has a use for.
 const TOKENS: [&str; 44] = [
@@ -56,7 +56,7 @@ const TOKENS: [&str; 44] = [
 #[derive(Debug)]
 pub struct Noise {
     texts: Vec<Text>,
-    dice: Dice,
+    rng: Rng,
 }
 
 impl Noise {
@@ -67,17 +67,17 @@ impl Noise {
         texts.extend(trees::rendered(1, seed));
         Self {
             texts,
-            dice: Dice::new(seed),
+            rng: Rng::new(seed),
         }
     }
 
     /// Makes the next text.
     pub fn next_text(&mut self) -> Vec<u8> {
         let mut bytes = self.piece();
-        if self.dice.once_in(8) {
+        if self.rng.once_in(8) {
             bytes.extend(self.piece());
         }
-        for _ in 0..self.dice.below(5) {
+        for _ in 0..self.rng.below(5) {
             self.disturb(&mut bytes);
         }
         bytes
@@ -85,12 +85,12 @@ impl Noise {
 
     /// Cuts some lines out of the corpus, with their indentation or without.
     fn piece(&mut self) -> Vec<u8> {
-        let text = &self.texts[self.dice.below(self.texts.len())].bytes;
+        let text = &self.texts[self.rng.below(self.texts.len())].bytes;
         let lines: Vec<&str> = text.split_inclusive('\n').collect();
-        let start = self.dice.below(lines.len());
-        let end = (start + 1 + self.dice.below(16)).min(lines.len());
+        let start = self.rng.below(lines.len());
+        let end = (start + 1 + self.rng.below(16)).min(lines.len());
         let first = lines[start];
-        let indent = match self.dice.below(4) {
+        let indent = match self.rng.below(4) {
             0 => 0,
             _ => first.len() - first.trim_start_matches(' ').len(),
         };
@@ -107,14 +107,14 @@ impl Noise {
     }
 
     fn disturb(&mut self, bytes: &mut Vec<u8>) {
-        let at = self.dice.below(bytes.len() + 1);
-        match self.dice.below(10) {
+        let at = self.rng.below(bytes.len() + 1);
+        match self.rng.below(10) {
             0 => bytes.truncate(at),
             1 if at < bytes.len() => {
                 bytes.remove(at);
             }
             2 if at < bytes.len() => {
-                bytes[at] = self.dice.one(b" :-#\n\t'\"[]{},&*!|>%@?azA0");
+                bytes[at] = self.rng.one(b" :-#\n\t'\"[]{},&*!|>%@?azA0");
             }
             3 | 4 => self.insert(bytes, at, &TOKENS),
             5 => self.insert(bytes, at, &AWKWARD),
@@ -133,16 +133,16 @@ impl Noise {
                 }
             }
             _ => {
-                let end = (at + self.dice.below(12)).min(bytes.len());
+                let end = (at + self.rng.below(12)).min(bytes.len());
                 let copy = bytes[at..end].to_vec();
-                let to = self.dice.below(bytes.len() + 1);
+                let to = self.rng.below(bytes.len() + 1);
                 bytes.splice(to..to, copy);
             }
         }
     }
 
     fn insert<const N: usize>(&mut self, bytes: &mut Vec<u8>, at: usize, from: &[&str; N]) {
-        let token = self.dice.one(from).bytes();
+        let token = self.rng.one(from).bytes();
         bytes.splice(at..at, token);
     }
 
@@ -155,9 +155,9 @@ impl Noise {
         if lines.is_empty() {
             return;
         }
-        let line = lines.remove(self.dice.below(lines.len()));
-        for _ in 0..self.dice.below(3) {
-            lines.insert(self.dice.below(lines.len() + 1), line.clone());
+        let line = lines.remove(self.rng.below(lines.len()));
+        for _ in 0..self.rng.below(3) {
+            lines.insert(self.rng.below(lines.len() + 1), line.clone());
         }
         *bytes = lines.concat();
     }

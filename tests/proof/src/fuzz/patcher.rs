@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::ensure;
 use crate::change::{self, Change};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// Edits the bytes; which edits is decided by the bytes as well.
 ///
@@ -18,20 +18,20 @@ pub fn check(bytes: &[u8]) -> Result<(), String> {
     let Ok(readings) = yaml::read(text) else {
         return Ok(());
     };
-    let mut dice = Dice::of(bytes);
+    let mut rng = Rng::of(bytes);
     for index in 0..readings.len().min(3) {
         for _ in 0..2 {
-            let kind = dice.one(&Change::ALL);
-            if let Some(wanted) = kind.apply(&readings[index].value, &mut dice) {
+            let kind = rng.one(&Change::ALL);
+            if let Some(wanted) = kind.apply(&readings[index].value, &mut rng) {
                 edit(text, &readings, index, &wanted)?;
             }
         }
     }
     if !readings.is_empty() {
-        let removed: Vec<usize> = (0..readings.len()).filter(|_| dice.once_in(2)).collect();
+        let removed: Vec<usize> = (0..readings.len()).filter(|_| rng.once_in(2)).collect();
         remove(text, &removed)?;
     }
-    append(text, &readings, &mut dice)
+    append(text, &readings, &mut rng)
 }
 
 fn edit(text: &str, readings: &[Reading], index: usize, wanted: &Value) -> Result<(), String> {
@@ -87,8 +87,8 @@ fn remove(text: &str, removed: &[usize]) -> Result<(), String> {
     })
 }
 
-fn append(text: &str, readings: &[Reading], dice: &mut Dice) -> Result<(), String> {
-    let object = change::object(dice);
+fn append(text: &str, readings: &[Reading], rng: &mut Rng) -> Result<(), String> {
+    let object = change::object(rng);
     let Ok(after) = yaml::append(text, &yaml::canonical(&object)) else {
         return Ok(());
     };

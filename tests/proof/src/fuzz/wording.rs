@@ -1,7 +1,7 @@
 //! Bytes as a template of a commit message: it is read or refused, prints the same each time, and never too much.
 
 use super::ensure;
-use crate::dice::Dice;
+use crate::rng::Rng;
 use crate::wording::{Commit, PIECES, commit};
 
 /// The most that a template may print.
@@ -17,7 +17,7 @@ pub fn check(bytes: &[u8]) -> Result<(), String> {
         .iter()
         .map(|byte| PIECES[usize::from(*byte) % PIECES.len()])
         .collect();
-    let commit = commit(&mut Dice::of(bytes));
+    let commit = commit(&mut Rng::of(bytes));
     try_one(&as_it_is, &commit)?;
     try_one(&from_pieces, &commit)
 }

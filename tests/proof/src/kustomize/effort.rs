@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use anyhow::{Context, Result};
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// How many folders each property is tried with in the ordinary run.
 const CASES: usize = 300;
@@ -34,8 +34,8 @@ impl Effort {
     }
 
     /// Starts the choices.
-    pub fn dice(self) -> Dice {
-        Dice::new(self.seed)
+    pub fn rng(self) -> Rng {
+        Rng::new(self.seed)
     }
 }
 

@@ -3,7 +3,7 @@
 use super::archive::Files;
 use super::kinds::{KINDS, Kind, NAMES, NAMESPACES, Taste};
 use super::written::Written;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The folder to build in every one of them.
 pub const ROOT: &str = "root";
@@ -11,8 +11,8 @@ pub const ROOT: &str = "root";
 const KEYS: [&str; 3] = ["a", "team", "app.kubernetes.io/name"];
 
 /// Makes the files of a repository.
-pub fn repository(dice: &mut Dice) -> Files {
-    let bases = dice.below(4);
+pub fn repository(rng: &mut Rng) -> Files {
+    let bases = rng.below(4);
     let mut files = Files::new();
     // The folders that no kustomization reads yet, with the objects below them.
     let mut unread: Vec<(String, Vec<Known>)> = Vec::new();
@@ -23,13 +23,13 @@ pub fn repository(dice: &mut Dice) -> Files {
             at => format!("base{at}"),
         };
         let mut made = Kustomization {
-            dice,
+            rng,
             folder: &folder,
             files: &mut files,
             entries: Vec::new(),
         };
         let is_root = at == 0;
-        let below = if is_root || made.dice.once_in(2) {
+        let below = if is_root || made.rng.once_in(2) {
             std::mem::take(&mut unread)
         } else {
             Vec::new()
@@ -57,7 +57,7 @@ struct Known {
 
 /// A kustomization in the making.
 struct Kustomization<'m> {
-    dice: &'m mut Dice,
+    rng: &'m mut Rng,
     folder: &'m str,
     files: &'m mut Files,
     entries: Vec<(String, Written)>,
@@ -65,7 +65,7 @@ struct Kustomization<'m> {
 
 impl Kustomization<'_> {
     fn put(&mut self, key: &str, value: Written) {
-        let at = self.dice.below(self.entries.len() + 1);
+        let at = self.rng.below(self.entries.len() + 1);
         self.entries.insert(at, (key.to_owned(), value));
     }
 
@@ -83,19 +83,19 @@ impl Kustomization<'_> {
     }
 
     fn resources(&mut self, objects: &mut Vec<Known>, is_alone: bool) {
-        let count = self.dice.below(4) + usize::from(is_alone);
+        let count = self.rng.below(4) + usize::from(is_alone);
         for at in 0..count {
             let mut text = String::new();
-            for document in 0..=self.dice.below(2) {
+            for document in 0..=self.rng.below(2) {
                 if document > 0 {
                     text.push_str("---\n");
                 }
                 let known = Known {
-                    kind: self.dice.one(&KINDS),
-                    name: self.dice.one(&NAMES),
-                    namespace: self.dice.once_in(3).then(|| self.dice.one(&NAMESPACES)),
+                    kind: self.rng.one(&KINDS),
+                    name: self.rng.one(&NAMES),
+                    namespace: self.rng.once_in(3).then(|| self.rng.one(&NAMESPACES)),
                 };
-                let mut object = known.kind.object(self.dice, Taste::Tame, known.name);
+                let mut object = known.kind.object(self.rng, Taste::Tame, known.name);
                 place(&mut object, known.namespace);
                 text.push_str(&object.yaml());
                 objects.push(known);
@@ -109,29 +109,29 @@ impl Kustomization<'_> {
     }
 
     fn generators(&mut self) {
-        if !self.dice.once_in(3) {
+        if !self.rng.once_in(3) {
             return;
         }
-        let name = self.dice.one(&["made", "also", "more", "config"]);
+        let name = self.rng.one(&["made", "also", "more", "config"]);
         let mut entry = Written::map([("name", Written::bare(name))]);
-        if self.dice.once_in(2) {
+        if self.rng.once_in(2) {
             let items = ["a=1", "b='two'", "c= three "].map(Written::quoted);
             entry.set("literals", Written::List(items.into()));
         }
-        if self.dice.once_in(2) {
+        if self.rng.once_in(2) {
             self.file("one.env", "D=4\n# five\nF=\"6\"\n".to_owned());
             entry.set("envs", Written::List(vec![Written::bare("one.env")]));
         }
-        if self.dice.once_in(2) {
+        if self.rng.once_in(2) {
             self.file("file.txt", "some\ntext\n".to_owned());
             entry.set("files", Written::List(vec![Written::bare("key=file.txt")]));
         }
-        if self.dice.once_in(3) {
+        if self.rng.once_in(3) {
             entry.set("namespace", Written::bare("space"));
         }
         self.put("configMapGenerator", Written::List(vec![entry]));
         let mut options = Written::map([("disableNameSuffixHash", Written::plain("true", true))]);
-        if self.dice.once_in(3) {
+        if self.rng.once_in(3) {
             options.set("labels", Written::map([("made", Written::bare("here"))]));
         }
         self.put("generatorOptions", options);
@@ -139,20 +139,20 @@ impl Kustomization<'_> {
 
     fn patches(&mut self, objects: &[Known]) {
         let mut patches = Vec::new();
-        for at in 0..self.dice.below(3) {
-            let Some(known) = self.dice.pick(objects).cloned() else {
+        for at in 0..self.rng.below(3) {
+            let Some(known) = self.rng.pick(objects).cloned() else {
                 return;
             };
             let name = format!("patch{at}.yaml");
-            let mut patch = known.kind.patch(self.dice, Taste::Tame, known.name);
+            let mut patch = known.kind.patch(self.rng, Taste::Tame, known.name);
             let mut entry = Written::map([("path", Written::bare(&name))]);
-            let is_targeted = self.dice.once_in(3);
+            let is_targeted = self.rng.once_in(3);
             if is_targeted {
                 let mut target = Written::map([("kind", Written::bare(known.kind.kind))]);
-                if self.dice.once_in(2) {
+                if self.rng.once_in(2) {
                     target.set(
                         "name",
-                        Written::quoted(self.dice.one(&["one|two", "t.*", "one"])),
+                        Written::quoted(self.rng.one(&["one|two", "t.*", "one"])),
                     );
                 }
                 entry.set("target", target);
@@ -160,10 +160,10 @@ impl Kustomization<'_> {
                 place(&mut patch, known.namespace);
             }
             let mut text = patch.yaml();
-            let other = self.dice.pick(objects).cloned();
-            let is_followed = self.dice.once_in(if is_targeted { 50 } else { 4 });
+            let other = self.rng.pick(objects).cloned();
+            let is_followed = self.rng.once_in(if is_targeted { 50 } else { 4 });
             if let Some(other) = other.filter(|_| is_followed) {
-                let mut patch = other.kind.patch(self.dice, Taste::Tame, other.name);
+                let mut patch = other.kind.patch(self.rng, Taste::Tame, other.name);
                 place(&mut patch, other.namespace);
                 text.push_str("---\n");
                 text.push_str(&patch.yaml());
@@ -177,20 +177,20 @@ impl Kustomization<'_> {
     }
 
     fn entries(&mut self, objects: &[Known]) {
-        if self.dice.once_in(4) {
-            let namespace = self.dice.one(&["space", "new"]);
+        if self.rng.once_in(4) {
+            let namespace = self.rng.one(&["space", "new"]);
             self.put("namespace", Written::bare(namespace));
         }
         for key in ["commonLabels", "commonAnnotations"] {
-            if self.dice.once_in(5) {
+            if self.rng.once_in(5) {
                 let pairs = self.pairs();
                 self.put(key, pairs);
             }
         }
-        if self.dice.once_in(3) {
-            let labels = (0..=self.dice.below(2)).map(|_| {
+        if self.rng.once_in(3) {
+            let labels = (0..=self.rng.below(2)).map(|_| {
                 let mut entry = Written::map([("pairs", self.pairs())]);
-                let flag = self.dice.one(&["", "includeSelectors", "includeTemplates"]);
+                let flag = self.rng.one(&["", "includeSelectors", "includeTemplates"]);
                 if !flag.is_empty() {
                     entry.set(flag, Written::plain("true", true));
                 }
@@ -199,8 +199,8 @@ impl Kustomization<'_> {
             let labels = Written::List(labels.collect());
             self.put("labels", labels);
         }
-        if self.dice.once_in(2) {
-            let images = (0..=self.dice.below(2)).map(|_| self.image());
+        if self.rng.once_in(2) {
+            let images = (0..=self.rng.below(2)).map(|_| self.image());
             let images = Written::List(images.collect());
             self.put("images", images);
         }
@@ -208,11 +208,11 @@ impl Kustomization<'_> {
             .iter()
             .find(|known| matches!(known.kind.kind, "Deployment" | "StatefulSet"));
         if let Some(known) = scaled
-            && self.dice.once_in(2)
+            && self.rng.once_in(2)
         {
             let entry = Written::map([
                 ("name", Written::bare(known.name)),
-                ("count", Written::number(self.dice.below(4))),
+                ("count", Written::number(self.rng.below(4))),
             ]);
             self.put("replicas", Written::List(vec![entry]));
         }
@@ -220,9 +220,9 @@ impl Kustomization<'_> {
 
     fn pairs(&mut self) -> Written {
         let mut pairs = Written::map([]);
-        for _ in 0..=self.dice.below(2) {
-            let value = Written::bare(self.dice.one(&["x", "z", "text"]));
-            pairs.set(self.dice.one(&KEYS), value);
+        for _ in 0..=self.rng.below(2) {
+            let value = Written::bare(self.rng.one(&["x", "z", "text"]));
+            pairs.set(self.rng.one(&KEYS), value);
         }
         pairs
     }
@@ -238,20 +238,20 @@ impl Kustomization<'_> {
             "registry.example.com/team/web",
             "front",
         ];
-        let mut entry = Written::map([("name", Written::quoted(self.dice.one(&names)))]);
-        if self.dice.once_in(2) {
+        let mut entry = Written::map([("name", Written::quoted(self.rng.one(&names)))]);
+        if self.rng.once_in(2) {
             entry.set(
                 "newName",
-                Written::bare(self.dice.one(&["front", "registry.example.com/w"])),
+                Written::bare(self.rng.one(&["front", "registry.example.com/w"])),
             );
         }
-        if self.dice.once_in(2) {
+        if self.rng.once_in(2) {
             entry.set(
                 "newTag",
-                Written::quoted(self.dice.one(&["2", "v3", "latest"])),
+                Written::quoted(self.rng.one(&["2", "v3", "latest"])),
             );
         }
-        if self.dice.once_in(4) {
+        if self.rng.once_in(4) {
             entry.set("digest", Written::bare(DIGEST));
         }
         entry

@@ -4,7 +4,7 @@ use manifests::kustomize::generator::{GeneratorEntry, GeneratorOptions, Input, T
 use manifests::kustomize::node::{FileId, Site};
 
 use super::archive::Files;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// A generator and its inputs.
 #[derive(Debug, Clone, Default)]
@@ -75,51 +75,48 @@ const SPECS: [&str; 9] = [
 const WRONG_SPECS: [&str; 3] = ["=l", "k=", "a=b=c"];
 
 /// Makes a generator.
-pub fn generated(dice: &mut Dice) -> Generated {
+pub fn generated(rng: &mut Rng) -> Generated {
     let mut made = Generated::default();
-    for _ in 0..dice.below(3) {
-        let item = String::from_utf8_lossy(&noise(dice, 6)).into_owned();
-        made.literals.push(match dice.below(6) {
-            0 if dice.once_in(4) => item,
-            _ => format!(
-                "{}={item}",
-                dice.one(&["a", "b", "c", "d", "e", "f", "g h"])
-            ),
+    for _ in 0..rng.below(3) {
+        let item = String::from_utf8_lossy(&noise(rng, 6)).into_owned();
+        made.literals.push(match rng.below(6) {
+            0 if rng.once_in(4) => item,
+            _ => format!("{}={item}", rng.one(&["a", "b", "c", "d", "e", "f", "g h"])),
         });
     }
-    for _ in 0..dice.below(3) {
+    for _ in 0..rng.below(3) {
         let mut file = Vec::new();
-        for _ in 0..dice.below(4) {
-            file.extend_from_slice(dice.one(&ENV_KEYS).as_bytes());
+        for _ in 0..rng.below(4) {
+            file.extend_from_slice(rng.one(&ENV_KEYS).as_bytes());
             file.push(b'=');
-            file.extend_from_slice(&noise(dice, 5));
-            file.extend_from_slice(dice.one(&[b"\n".as_slice(), b"\r\n", b"\n\n", b""]));
+            file.extend_from_slice(&noise(rng, 5));
+            file.extend_from_slice(rng.one(&[b"\n".as_slice(), b"\r\n", b"\n\n", b""]));
         }
         made.envs.push(file);
     }
-    for _ in 0..dice.below(3) {
-        let spec = if dice.once_in(20) {
-            dice.one(&WRONG_SPECS)
+    for _ in 0..rng.below(3) {
+        let spec = if rng.once_in(20) {
+            rng.one(&WRONG_SPECS)
         } else {
-            dice.one(&SPECS)
+            rng.one(&SPECS)
         };
-        made.files.push((spec.to_owned(), noise(dice, 12)));
+        made.files.push((spec.to_owned(), noise(rng, 12)));
     }
     made
 }
 
 /// Returns a value that something is to be changed to.
-pub fn value(dice: &mut Dice) -> String {
-    String::from_utf8_lossy(&noise(dice, 6)).into_owned()
+pub fn value(rng: &mut Rng) -> String {
+    String::from_utf8_lossy(&noise(rng, 6)).into_owned()
 }
 
-fn noise(dice: &mut Dice, most: usize) -> Vec<u8> {
-    let pieces = (0..dice.below(most)).map(|_| {
+fn noise(rng: &mut Rng, most: usize) -> Vec<u8> {
+    let pieces = (0..rng.below(most)).map(|_| {
         // Anything that is no UTF-8 fails the whole of some inputs.
-        if dice.once_in(60) {
+        if rng.once_in(60) {
             b"\xff".as_slice()
         } else {
-            dice.one(&PIECES)
+            rng.one(&PIECES)
         }
     });
     pieces.collect::<Vec<_>>().concat()

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::written::Written;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// A kind and what its objects can hold.
 #[derive(Debug, Clone, Copy)]
@@ -237,22 +237,22 @@ impl Kind {
     }
 
     /// Makes an object with a name.
-    pub fn object(&self, dice: &mut Dice, taste: Taste, name: &str) -> Written {
-        self.make(dice, taste, name, false)
+    pub fn object(&self, rng: &mut Rng, taste: Taste, name: &str) -> Written {
+        self.make(rng, taste, name, false)
     }
 
     /// Makes a patch for the object with a name.
-    pub fn patch(&self, dice: &mut Dice, taste: Taste, name: &str) -> Written {
-        let mut patch = self.make(dice, taste, name, true);
-        if dice.once_in(15) {
-            patch.set("$patch", Written::bare(dice.one(&ORDERS)));
+    pub fn patch(&self, rng: &mut Rng, taste: Taste, name: &str) -> Written {
+        let mut patch = self.make(rng, taste, name, true);
+        if rng.once_in(15) {
+            patch.set("$patch", Written::bare(rng.one(&ORDERS)));
         }
         patch
     }
 
-    fn make(&self, dice: &mut Dice, taste: Taste, name: &str, is_patch: bool) -> Written {
+    fn make(&self, rng: &mut Rng, taste: Taste, name: &str, is_patch: bool) -> Written {
         let mut maker = Maker {
-            dice,
+            rng,
             taste,
             is_patch,
         };
@@ -267,7 +267,7 @@ impl Kind {
             ("finalizers", List),
         ];
         for (field, grammar) in fields {
-            if maker.dice.once_in(3) {
+            if maker.rng.once_in(3) {
                 let value = maker.value(grammar);
                 metadata.set(field, value);
             }
@@ -300,7 +300,7 @@ const IMAGES: [&str; 10] = [
 ];
 
 struct Maker<'d> {
-    dice: &'d mut Dice,
+    rng: &'d mut Rng,
     taste: Taste,
     is_patch: bool,
 }
@@ -310,31 +310,31 @@ impl Maker<'_> {
         if self.is_null(grammar) {
             // Kustomize makes an empty text of nothing where what is around it stands in a flow.
             let null = match self.taste {
-                Taste::Tame => self.dice.one(&["null", "~"]),
-                Taste::Wild => self.dice.one(&["null", "~", ""]),
+                Taste::Tame => self.rng.one(&["null", "~"]),
+                Taste::Wild => self.rng.one(&["null", "~", ""]),
             };
             return Written::plain(null, Value::Null);
         }
         match grammar {
             Word => self.word(),
-            Name => Written::bare(self.dice.one(&NAMES)),
-            Namespace => Written::bare(self.dice.one(&NAMESPACES)),
-            Subject => Written::bare(self.dice.one(&["ServiceAccount", "User", "Group"])),
+            Name => Written::bare(self.rng.one(&NAMES)),
+            Namespace => Written::bare(self.rng.one(&NAMESPACES)),
+            Subject => Written::bare(self.rng.one(&["ServiceAccount", "User", "Group"])),
             Number => self.number(),
-            Image => Written::bare(self.dice.one(&IMAGES)),
+            Image => Written::bare(self.rng.one(&IMAGES)),
             Texts => {
                 let mut texts = Written::map([]);
-                for _ in 0..=self.dice.below(2) {
-                    let text = Written::quoted(self.dice.one(&["x", "80", "true"]));
-                    texts.set(self.dice.one(&["a", "b", "c", "d"]), text);
+                for _ in 0..=self.rng.below(2) {
+                    let text = Written::quoted(self.rng.one(&["x", "80", "true"]));
+                    texts.set(self.rng.one(&["a", "b", "c", "d"]), text);
                 }
                 texts
             }
             Words => {
                 let mut words = Written::map([]);
-                for _ in 0..self.dice.below(4) {
+                for _ in 0..self.rng.below(4) {
                     let value = self.value(Word);
-                    words.set(self.dice.one(&["a", "b", "c", "d"]), value);
+                    words.set(self.rng.one(&["a", "b", "c", "d"]), value);
                 }
                 self.order(words)
             }
@@ -344,7 +344,7 @@ impl Maker<'_> {
             }
             Listed(fields) => self.listed(fields),
             List => {
-                let words = (0..self.dice.below(4)).map(|_| self.word());
+                let words = (0..self.rng.below(4)).map(|_| self.word());
                 Written::List(words.collect())
             }
         }
@@ -359,15 +359,15 @@ impl Maker<'_> {
             (Taste::Wild, false) => 25,
             (Taste::Wild, true) => 10,
         };
-        self.dice.once_in(times)
+        self.rng.once_in(times)
     }
 
     fn object(&mut self, fields: Fields) -> Written {
         let mut object = Written::map([]);
         for (field, grammar) in fields {
-            if !self.dice.once_in(3) {
+            if !self.rng.once_in(3) {
                 let value = self.value(*grammar);
-                let value = if self.taste == Taste::Tame && self.dice.once_in(12) {
+                let value = if self.taste == Taste::Tame && self.rng.once_in(12) {
                     Written::Flow(Box::new(value))
                 } else {
                     value
@@ -382,28 +382,28 @@ impl Maker<'_> {
         let (key, grammar) = fields[0];
         let mut elements = Vec::new();
         let mut taken = Vec::new();
-        for _ in 0..self.dice.below(4) {
+        for _ in 0..self.rng.below(4) {
             let mut element = self.object(fields);
             let text = match grammar {
                 Number => self.number(),
                 Object(_) | List | Listed(_) | Name => self.value(grammar),
-                _ => Written::bare(self.dice.one(&["x", "y", "z"])),
+                _ => Written::bare(self.rng.one(&["x", "y", "z"])),
             };
             if self.taste == Taste::Tame && taken.contains(&text) {
                 continue;
             }
             taken.push(text.clone());
-            if self.taste == Taste::Tame || !self.dice.once_in(100) {
+            if self.taste == Taste::Tame || !self.rng.once_in(100) {
                 element.set(key, text);
             }
-            if key.ends_with("ort") && self.dice.once_in(3) {
-                element.set("protocol", Written::bare(self.dice.one(&["TCP", "UDP"])));
+            if key.ends_with("ort") && self.rng.once_in(3) {
+                element.set("protocol", Written::bare(self.rng.one(&["TCP", "UDP"])));
             }
             elements.push(self.order(element));
         }
-        if self.is_patch && self.dice.once_in(10) {
-            let at = self.dice.below(elements.len() + 1);
-            let order = Written::bare(self.dice.one(&ORDERS));
+        if self.is_patch && self.rng.once_in(10) {
+            let at = self.rng.below(elements.len() + 1);
+            let order = Written::bare(self.rng.one(&ORDERS));
             elements.insert(at, Written::map([("$patch", order)]));
         }
         Written::List(elements)
@@ -415,22 +415,22 @@ impl Maker<'_> {
             Taste::Tame => 40,
             Taste::Wild => 12,
         };
-        if self.is_patch && self.dice.once_in(times) {
-            mapping.set("$patch", Written::bare(self.dice.one(&ORDERS)));
+        if self.is_patch && self.rng.once_in(times) {
+            mapping.set("$patch", Written::bare(self.rng.one(&ORDERS)));
         }
         mapping
     }
 
     fn word(&mut self) -> Written {
-        match self.dice.below(8) {
+        match self.rng.below(8) {
             0 if self.taste == Taste::Wild => self.number(),
             1 if self.taste == Taste::Wild => Written::plain("true", true),
-            2 | 3 => Written::quoted(self.dice.one(&["x", "8080", "true", "two words", ""])),
-            _ => Written::bare(self.dice.one(&["x", "y", "z", "w"])),
+            2 | 3 => Written::quoted(self.rng.one(&["x", "8080", "true", "two words", ""])),
+            _ => Written::bare(self.rng.one(&["x", "y", "z", "w"])),
         }
     }
 
     fn number(&mut self) -> Written {
-        Written::number(self.dice.one(&[80, 81, 443]))
+        Written::number(self.rng.one(&[80, 81, 443]))
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use manifests::kustomize::change::{Changed, ObjectKey, Wish, change};
+use manifests::kustomize::change::{Changed, DesiredChange, ObjectKey, change};
 use manifests::kustomize::{Cache, Render, Rendered};
 use model::FolderPath;
 use serde_json::{Map, Value, json};
 
 use super::archive::Files;
 use super::ours;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// A folder with objects that were changed live.
 #[derive(Debug, Clone)]
@@ -21,7 +21,7 @@ pub struct Live {
     /// The objects of the build.
     pub before: Vec<Value>,
     /// The objects that were changed, by their positions in the build.
-    pub wishes: BTreeMap<usize, Wish>,
+    pub desired_changes: BTreeMap<usize, DesiredChange>,
 }
 
 /// What a folder and its objects have to be after a change.
@@ -39,20 +39,20 @@ pub struct Outcome {
 
 impl Live {
     /// Changes a few values of some objects; nothing where there is none to change.
-    pub fn new(files: &Files, render: &Render, dice: &mut Dice, root: &str) -> Option<Self> {
+    pub fn new(files: &Files, render: &Render, rng: &mut Rng, root: &str) -> Option<Self> {
         let before: Vec<Value> = render.objects.iter().map(|it| it.node.to_value()).collect();
-        let writable = match dice.below(3) {
+        let writable = match rng.below(3) {
             0 => FolderPath::new(root).ok()?,
             _ => FolderPath::root(),
         };
         let mut wanted: BTreeMap<usize, Value> = BTreeMap::new();
-        for _ in 0..=dice.below(3) {
-            let at = dice.below(before.len());
+        for _ in 0..=rng.below(3) {
+            let at = rng.below(before.len());
             let object = before.get(at)?;
-            let pointer = dice.pick(&pointers(object))?.clone();
-            let new = other(object.pointer(&pointer)?, &pointer, dice);
+            let pointer = rng.pick(&pointers(object))?.clone();
+            let new = other(object.pointer(&pointer)?, &pointer, rng);
             // Often whatever has the same value at the same place becomes the same, as a roll-out does it.
-            let is_wide = dice.once_in(2);
+            let is_wide = rng.once_in(2);
             for (index, other) in before.iter().enumerate() {
                 let is_same = other.pointer(&pointer) == object.pointer(&pointer);
                 if index == at || (is_wide && is_same) {
@@ -61,9 +61,9 @@ impl Live {
                 }
             }
         }
-        let wishes = wanted.into_iter().filter_map(|(at, wanted)| {
+        let desired_changes = wanted.into_iter().filter_map(|(at, wanted)| {
             let object = key(&render.objects[at])?;
-            let wish = Wish {
+            let wish = DesiredChange {
                 object,
                 wanted,
                 names_namespace: None,
@@ -73,7 +73,7 @@ impl Live {
         Some(Self {
             files: files.clone(),
             writable,
-            wishes: wishes.collect(),
+            desired_changes: desired_changes.collect(),
             before,
         })
     }
@@ -85,13 +85,26 @@ impl Live {
     /// the objects made a difference.
     pub fn follow(&self, root: &str) -> Result<Outcome, String> {
         let tree = ours::tree(&self.files)?;
-        let mut wishes: Vec<Wish> = self.wishes.values().cloned().collect();
+        let mut desired_changes: Vec<DesiredChange> =
+            self.desired_changes.values().cloned().collect();
         let root = FolderPath::new(root).map_err(|error| error.to_string())?;
         let mut cache = Cache::default();
-        let changed = change(tree.tree(), &root, &self.writable, &wishes, &mut cache);
+        let changed = change(
+            tree.tree(),
+            &root,
+            &self.writable,
+            &desired_changes,
+            &mut cache,
+        );
         let changed: Changed = changed.map_err(|error| error.to_string())?;
-        wishes.reverse();
-        let again = change(tree.tree(), &root, &self.writable, &wishes, &mut cache);
+        desired_changes.reverse();
+        let again = change(
+            tree.tree(),
+            &root,
+            &self.writable,
+            &desired_changes,
+            &mut cache,
+        );
         if again.map_err(|error| error.to_string())? != changed {
             return Err("another order of the objects makes another change".to_owned());
         }
@@ -109,7 +122,7 @@ impl Live {
             .collect();
         let mut expected = self.before.clone();
         let mut landed = 0;
-        for (at, wish) in &self.wishes {
+        for (at, wish) in &self.desired_changes {
             if !refused.contains_key(&wish.object) {
                 expected[*at] = wish.wanted.clone();
                 landed += 1;
@@ -168,26 +181,26 @@ fn gather(value: &Value, pointer: String, found: &mut Vec<String>) {
 }
 
 /// Returns what becomes of a value; nothing where it goes.
-fn other(value: &Value, pointer: &str, dice: &mut Dice) -> Option<Value> {
-    if dice.once_in(6) {
+fn other(value: &Value, pointer: &str, rng: &mut Rng) -> Option<Value> {
+    if rng.once_in(6) {
         return None;
     }
     Some(match value {
         Value::String(text) if pointer.ends_with("/image") => {
             let name = text.split(['@', ':']).next().unwrap_or_default();
-            let suffix = dice.one(&[":7", ":1.10", "", "@sha256:ab", ":7@sha256:ab"]);
-            let name = if dice.once_in(4) { "live/name" } else { name };
+            let suffix = rng.one(&[":7", ":1.10", "", "@sha256:ab", ":7@sha256:ab"]);
+            let name = if rng.once_in(4) { "live/name" } else { name };
             format!("{name}{suffix}").into()
         }
-        Value::String(_) => dice.one(&["live", "on", "1.0", "two\nlines\n", ""]).into(),
-        Value::Number(_) => dice.below(9).into(),
+        Value::String(_) => rng.one(&["live", "on", "1.0", "two\nlines\n", ""]).into(),
+        Value::Number(_) => rng.below(9).into(),
         Value::Bool(flag) => (!flag).into(),
         Value::Null => "live".into(),
         Value::Array(items) => {
             let mut items = items.clone();
-            match dice.below(3) {
+            match rng.below(3) {
                 0 => items.reverse(),
-                1 => items.insert(dice.below(items.len() + 1), like(items.first())),
+                1 => items.insert(rng.below(items.len() + 1), like(items.first())),
                 _ => items.push(like(items.first())),
             }
             items.into()

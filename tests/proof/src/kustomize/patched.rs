@@ -3,7 +3,7 @@
 use super::archive::Files;
 use super::kinds::{KINDS, Taste};
 use super::written::Written;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// An object and a patch that matches it.
 #[derive(Debug, Clone)]
@@ -15,17 +15,17 @@ pub struct Patched {
 }
 
 /// Makes an object and a patch.
-pub fn patched(dice: &mut Dice) -> Patched {
+pub fn patched(rng: &mut Rng) -> Patched {
     let kind = loop {
-        let kind = dice.one(&KINDS);
+        let kind = rng.one(&KINDS);
         // Subjects without a name or with another type are a matter of references.
         if kind.kind != "RoleBinding" {
             break kind;
         }
     };
     Patched {
-        base: kind.object(dice, Taste::Wild, "it"),
-        patch: kind.patch(dice, Taste::Wild, "it"),
+        base: kind.object(rng, Taste::Wild, "it"),
+        patch: kind.patch(rng, Taste::Wild, "it"),
     }
 }
 

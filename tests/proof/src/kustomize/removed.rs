@@ -9,14 +9,14 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use manifests::kustomize::change::ObjectKey;
 use manifests::kustomize::remove::{
-    Changes, Going, Removed, generated, inherited, orphans, restore, without_orphans,
+    Changes, Removed, RemovedObject, generated, inherited, orphans, restore, without_orphans,
 };
 use manifests::kustomize::{Cache, Render, Rendered, build, graph};
 use model::{FilesInMemory, FolderPath, Refusal};
 
 use super::archive::{self, Files};
 use super::ours;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// An object to take out of a folder.
 #[derive(Debug, Clone)]
@@ -94,8 +94,8 @@ fn read(case: &str) -> Result<Removal> {
 
 impl Removal {
     /// Picks an object of a folder that is made up.
-    pub fn pick(files: &Files, folder: &str, render: &Render, dice: &mut Dice) -> Option<Self> {
-        let object = dice.pick(&render.objects)?;
+    pub fn pick(files: &Files, folder: &str, render: &Render, rng: &mut Rng) -> Option<Self> {
+        let object = rng.pick(&render.objects)?;
         let source = render
             .files
             .get(usize::try_from(object.origin.file.0).ok()?)?;
@@ -161,11 +161,11 @@ impl Removal {
         let (removed, going) = match self.way {
             Way::Patch => {
                 let removed = inherited(tree.tree(), &graph, (root, render), &[object])?;
-                (removed, Going::Patched(object))
+                (removed, RemovedObject::Patched(object))
             }
             Way::Generator => {
                 let removed = generated(tree.tree(), &graph, root, render, &[object])?;
-                (removed, Going::Source(object))
+                (removed, RemovedObject::Source(object))
             }
         };
         let Removed { mut files, refused } = removed;

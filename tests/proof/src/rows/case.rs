@@ -13,9 +13,9 @@ use model::{
 };
 use serde_json::Value;
 
-use super::hand::{Remark, Style, write};
+use super::hand::{Comment, Style, write};
 use super::objects::{Kind, catalog, filled, id_of, kept, live, object};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The folder that is written.
 pub const FOLDER: &str = "live";
@@ -42,7 +42,7 @@ pub struct Case {
     /// What must be counted as kept although its object is gone.
     pub retained: BTreeSet<ResourceId>,
     /// The remarks in each document of each file.
-    pub remarks: BTreeMap<(RepoPath, usize), Vec<Remark>>,
+    pub comments: BTreeMap<(RepoPath, usize), Vec<Comment>>,
     /// What each document of each file says.
     pub values: BTreeMap<(RepoPath, usize), Value>,
     /// So many lines of the document may change for one that a change needs, where it is not one.
@@ -62,7 +62,7 @@ impl Case {
             refused: BTreeMap::new(),
             folder_refused: false,
             retained: BTreeSet::new(),
-            remarks: BTreeMap::new(),
+            comments: BTreeMap::new(),
             values: BTreeMap::new(),
             spread: BTreeMap::new(),
         }
@@ -86,7 +86,7 @@ pub enum After {
     /// These pages, in this order. It is gone where none is left.
     Pages(Vec<Page>),
     /// An encrypted document that opens to this.
-    Sealed(Value),
+    Encrypted(Value),
     /// Anything, as long as it is there.
     There,
     /// What stood there was replaced in the same step: it is gone.
@@ -178,7 +178,7 @@ pub struct Framing {
 /// A case in the making.
 pub struct Draft<'d> {
     /// The choices.
-    pub dice: &'d mut Dice,
+    pub rng: &'d mut Rng,
     /// How the target is set up.
     pub policy: Policy,
     /// What there is to encrypt with.
@@ -198,25 +198,25 @@ pub struct Draft<'d> {
 
 impl Framing {
     /// Draws a framing.
-    pub fn draw(dice: &mut Dice) -> Self {
+    pub fn draw(rng: &mut Rng) -> Self {
         Self {
-            marked: dice.once_in(4),
-            headed: dice.once_in(5),
-            bom: dice.once_in(12),
-            crlf: dice.once_in(8),
-            open: dice.once_in(6),
-            closed: dice.once_in(16),
-            loose: dice.once_in(6),
+            marked: rng.once_in(4),
+            headed: rng.once_in(5),
+            bom: rng.once_in(12),
+            crlf: rng.once_in(8),
+            open: rng.once_in(6),
+            closed: rng.once_in(16),
+            loose: rng.once_in(6),
         }
     }
 }
 
 impl<'d> Draft<'d> {
     /// Starts with an empty repository and a target without settings.
-    pub fn new(dice: &'d mut Dice) -> Self {
+    pub fn new(rng: &'d mut Rng) -> Self {
         let folder = FolderPath::new(FOLDER).expect("the name of a folder is a path");
         Self {
-            dice,
+            rng,
             policy: Policy::new(folder, Arc::new(catalog())),
             keys: Keys::None,
             files: BTreeMap::new(),
@@ -252,14 +252,14 @@ impl<'d> Draft<'d> {
     /// Makes an object with a name of its own.
     pub fn object(&mut self, kind: Kind) -> Value {
         let name = self.name("one");
-        object(kind, &name, self.dice)
+        object(kind, &name, self.rng)
     }
 
     /// Draws the path of a file below the folder.
     pub fn path(&mut self) -> RepoPath {
-        let folder = self.dice.one(&["", "apps/", "team-a/", "base/v2/", "x.y/"]);
+        let folder = self.rng.one(&["", "apps/", "team-a/", "base/v2/", "x.y/"]);
         let name = self.name("file");
-        let end = self.dice.one(&["yaml", "yaml", "yml"]);
+        let end = self.rng.one(&["yaml", "yaml", "yml"]);
         path(&format!("{folder}{name}.{end}"))
     }
 
@@ -294,8 +294,8 @@ impl<'d> Draft<'d> {
     /// Puts a document of a given form somewhere, with others around it.
     pub fn put_sheet_anywhere(&mut self, sheet: Sheet) -> At {
         let path = self.path();
-        let (before, behind) = match self.dice.below(4) {
-            0 => (self.dice.below(3), self.dice.below(3)),
+        let (before, behind) = match self.rng.below(4) {
+            0 => (self.rng.below(3), self.rng.below(3)),
             _ => (0, 0),
         };
         self.bystanders(&path, before);
@@ -307,28 +307,28 @@ impl<'d> Draft<'d> {
     /// Puts documents that nothing happens to into a file.
     pub fn bystanders(&mut self, path: &RepoPath, count: usize) {
         for _ in 0..count {
-            let kind = Kind::draw(self.dice);
+            let kind = Kind::draw(self.rng);
             let name = self.name("bystander");
-            let value = object(kind, &name, self.dice);
+            let value = object(kind, &name, self.rng);
             self.put(path, value);
         }
     }
 
     /// Puts files around that nothing happens to.
     pub fn surroundings(&mut self) {
-        if self.dice.once_in(2) {
+        if self.rng.once_in(2) {
             let path = self.path();
-            let count = 1 + self.dice.below(2);
+            let count = 1 + self.rng.below(2);
             self.bystanders(&path, count);
         }
-        if self.dice.once_in(3) {
+        if self.rng.once_in(3) {
             let text = "# Ours\n\nDo not touch.\n";
             self.file("README.md", text);
         }
-        if self.dice.once_in(4) {
+        if self.rng.once_in(4) {
             self.file("apps/notes.txt", "apiVersion: no\n");
         }
-        if self.dice.once_in(6) {
+        if self.rng.once_in(6) {
             self.file("only-remarks.yaml", "# to be filled in\n");
         }
     }
@@ -346,7 +346,7 @@ impl<'d> Draft<'d> {
     /// Returns the framing of a file, to be changed.
     pub fn framing(&mut self, path: &RepoPath) -> &mut Framing {
         if !self.framings.contains_key(path) {
-            let framing = Framing::draw(self.dice);
+            let framing = Framing::draw(self.rng);
             self.framings.insert(path.clone(), framing);
         }
         self.framings.entry(path.clone()).or_default()
@@ -354,7 +354,7 @@ impl<'d> Draft<'d> {
 
     /// Says that an object is live now, with this content.
     pub fn happens(&mut self, value: &Value) -> Arc<DesiredObject> {
-        let object = live(value, self.dice);
+        let object = live(value, self.rng);
         self.intents.push(Intent::Upsert(Arc::clone(&object)));
         object
     }
@@ -362,12 +362,12 @@ impl<'d> Draft<'d> {
     /// Says that a new object is live now, and returns what a document of it must say: everything, also what the
     /// server filled in.
     pub fn arrives(&mut self, value: &Value) -> Value {
-        let value = if self.dice.once_in(2) {
+        let value = if self.rng.once_in(2) {
             filled(value)
         } else {
             value.clone()
         };
-        let object = kept(&value, self.dice);
+        let object = kept(&value, self.rng);
         self.intents.push(Intent::Upsert(object));
         value
     }
@@ -393,7 +393,7 @@ impl<'d> Draft<'d> {
     }
 
     /// Says what a whole file must become.
-    pub fn turns(&mut self, path: &RepoPath, after: After) {
+    pub fn host_limiter(&mut self, path: &RepoPath, after: After) {
         self.after.insert(path.clone(), after);
     }
 
@@ -440,7 +440,7 @@ impl<'d> Draft<'d> {
     pub fn finish(mut self) -> Case {
         let after = self.after();
         let mut before = FilesInMemory::default();
-        let mut remarks = BTreeMap::new();
+        let mut comments = BTreeMap::new();
         let mut values = BTreeMap::new();
         let mut spread = BTreeMap::new();
         for (path, bytes) in self.raw {
@@ -452,16 +452,16 @@ impl<'d> Draft<'d> {
             let mut pages = Vec::new();
             let mut ends_in_block = false;
             for (index, sheet) in sheets.iter().enumerate() {
-                let style = sheet.style.unwrap_or_else(|| Style::draw(self.dice));
+                let style = sheet.style.unwrap_or_else(|| Style::draw(self.rng));
                 let value = sheet.value.as_object().cloned().unwrap_or_default();
-                let written = write(&value, style, first, self.dice);
-                first += written.remarks.len();
+                let written = write(&value, style, first, self.rng);
+                first += written.comments.len();
                 ends_in_block = written.ends_in_block || sheet.text.is_some();
                 let key = (path.clone(), index);
                 match &sheet.text {
                     Some(text) => pages.push(text.clone()),
                     None => {
-                        remarks.insert(key.clone(), written.remarks);
+                        comments.insert(key.clone(), written.comments);
                         pages.push(written.text);
                     }
                 }
@@ -480,7 +480,7 @@ impl<'d> Draft<'d> {
             refused: self.refused,
             folder_refused: self.folder_refused,
             retained: self.retained,
-            remarks,
+            comments,
             values,
             spread,
         }

@@ -10,10 +10,10 @@ use serde_json::{Map, Value, json};
 use super::Row;
 use super::case::{After, At, Case, Draft, Page, Sheet, path};
 use super::hand::{Style, write};
-use super::keyring::seal;
+use super::keyring::encrypt;
 use super::objects::{Kind, TEAM, id_of, live, object};
 use super::tweak::some;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A14.
 pub fn rows() -> Vec<Row> {
@@ -56,7 +56,7 @@ fn sweep(
     scope: Scope,
     objects: &[Value],
     protected: &[Value],
-    dice: &mut Dice,
+    rng: &mut Rng,
 ) -> Intent {
     let collection = Collection {
         type_id: kind.served().type_id,
@@ -65,7 +65,7 @@ fn sweep(
     };
     Intent::Sweep {
         collection,
-        objects: objects.iter().map(|value| live(value, dice)).collect(),
+        objects: objects.iter().map(|value| live(value, rng)).collect(),
         protected: protected.iter().map(id_of).collect(),
     }
 }
@@ -82,16 +82,16 @@ fn takes_out(draft: &mut Draft<'_>, at: &At, value: &Value) {
     draft.becomes(at, Page::Removed(at.index, id_of(value)));
 }
 
-fn dl_1(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_1(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let mode = draft
-        .dice
+        .rng
         .one(&[PruneMode::Never, PruneMode::OnEvent, PruneMode::Always]);
-    let is_swept = draft.dice.once_in(2);
+    let is_swept = draft.rng.once_in(2);
     draft.policy.prune = mode;
-    let kind = Kind::draw(draft.dice);
+    let kind = Kind::draw(draft.rng);
     let (gone, stays) = (draft.object(kind), draft.object(kind));
-    let wanted = some(&stays, draft.dice)?;
+    let wanted = some(&stays, draft.rng)?;
     let file = draft.path();
     let at = draft.put(&file, gone.clone());
     let other = draft.put(&file, stays);
@@ -101,7 +101,7 @@ fn dl_1(dice: &mut Dice) -> Option<Case> {
             scope_of(kind),
             std::slice::from_ref(&wanted),
             &[],
-            draft.dice,
+            draft.rng,
         );
         draft.intends(intent);
     } else {
@@ -116,11 +116,11 @@ fn dl_1(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn dl_4(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_4(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
-    for _ in 0..1 + draft.dice.below(3) {
-        let kind = Kind::draw(draft.dice);
+    for _ in 0..1 + draft.rng.below(3) {
+        let kind = Kind::draw(draft.rng);
         let gone = draft.object(kind);
         let at = draft.put_anywhere(gone.clone());
         draft.goes(&gone);
@@ -129,11 +129,11 @@ fn dl_4(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn dl_3(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_3(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.prune = PruneMode::Always;
-    let kind = draft.dice.one(&Kind::PLAIN);
-    let one_namespace = draft.dice.once_in(2);
+    let kind = draft.rng.one(&Kind::PLAIN);
+    let one_namespace = draft.rng.once_in(2);
     let scope = if one_namespace {
         Scope::Namespace(Namespace::new(TEAM).ok()?)
     } else {
@@ -141,62 +141,62 @@ fn dl_3(dice: &mut Dice) -> Option<Case> {
     };
     let file = draft.path();
     let (mut objects, mut protected) = (Vec::new(), Vec::new());
-    for _ in 0..3 + draft.dice.below(4) {
-        let other = draft.dice.one(&Kind::PLAIN);
-        let of_kind = if draft.dice.once_in(3) { other } else { kind };
+    for _ in 0..3 + draft.rng.below(4) {
+        let other = draft.rng.one(&Kind::PLAIN);
+        let of_kind = if draft.rng.once_in(3) { other } else { kind };
         let mut value = draft.object(of_kind);
-        let is_elsewhere = draft.dice.once_in(3);
+        let is_elsewhere = draft.rng.once_in(3);
         if is_elsewhere {
             value["metadata"]["namespace"] = json!("team-b");
         }
         let at = draft.put(&file, value.clone());
         let is_covered = of_kind == kind && !(is_elsewhere && one_namespace);
-        match draft.dice.below(3) {
+        match draft.rng.below(3) {
             0 if is_covered => objects.push(value),
             1 if is_covered => protected.push(value),
             _ if is_covered => takes_out(&mut draft, &at, &value),
             _ => {}
         }
     }
-    let intent = sweep(kind, scope, &objects, &protected, draft.dice);
+    let intent = sweep(kind, scope, &objects, &protected, draft.rng);
     draft.intends(intent);
     Some(draft.finish())
 }
 
-fn dl_4_unknown(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_4_unknown(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     let file = draft.path();
     draft.bystanders(&file, 2);
-    let kind = Kind::draw(draft.dice);
+    let kind = Kind::draw(draft.rng);
     let gone = draft.object(kind);
     draft.goes(&gone);
     Some(draft.finish())
 }
 
-fn dl_5(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_5(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let file = draft.path();
-    let before = draft.dice.below(3);
+    let before = draft.rng.below(3);
     draft.bystanders(&file, before);
-    let kind = Kind::draw(draft.dice);
+    let kind = Kind::draw(draft.rng);
     let gone = draft.object(kind);
     let at = draft.put(&file, gone.clone());
-    let behind = draft.dice.below(3);
+    let behind = draft.rng.below(3);
     draft.bystanders(&file, if before == 0 { behind + 1 } else { behind });
     draft.goes(&gone);
     takes_out(&mut draft, &at, &gone);
     Some(draft.finish())
 }
 
-fn dl_6(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_6(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     draft.file("apps/README.md", "# Apps\n");
     draft.file("apps/.gitkeep", "");
     let file = path("apps/all.yaml");
-    for _ in 0..1 + draft.dice.below(3) {
-        let kind = Kind::draw(draft.dice);
+    for _ in 0..1 + draft.rng.below(3) {
+        let kind = Kind::draw(draft.rng);
         let gone = draft.object(kind);
         let at = draft.put(&file, gone.clone());
         draft.goes(&gone);
@@ -206,33 +206,33 @@ fn dl_6(dice: &mut Dice) -> Option<Case> {
 }
 
 /// Writes a document that has a key twice, which no edit is safe in.
-pub(super) fn twice(value: &Value, dice: &mut Dice) -> Sheet {
+pub(super) fn twice(value: &Value, rng: &mut Rng) -> Sheet {
     let mut value = value.clone();
     value["zeta"] = json!(1);
     let style = Style {
         shuffled: false,
-        ..Style::draw(dice)
+        ..Style::draw(rng)
     };
-    let written = write(value.as_object().unwrap_or(&Map::new()), style, 0, dice);
+    let written = write(value.as_object().unwrap_or(&Map::new()), style, 0, rng);
     Sheet::written(value, format!("{}zeta: 1\n", written.text))
 }
 
-fn dl_8(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    if draft.dice.once_in(2) {
+fn dl_8(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    if draft.rng.once_in(2) {
         let secret = draft.object(Kind::Secret);
         let file = path("elsewhere/of-old.yaml");
-        let seed = draft.dice.number();
-        let text = seal(&id_of(&secret), &secret, false, seed);
+        let seed = draft.rng.number();
+        let text = encrypt(&id_of(&secret), &secret, false, seed);
         draft.file_at(&file, text.as_bytes());
         draft.goes(&secret);
-        draft.turns(&file, After::Gone);
+        draft.host_limiter(&file, After::Gone);
         return Some(draft.finish());
     }
     let value = draft.object(Kind::ConfigMap);
     let file = draft.path();
     draft.bystanders(&file, 1);
-    let sheet = twice(&value, draft.dice);
+    let sheet = twice(&value, draft.rng);
     let at = draft.put_sheet(&file, sheet);
     draft.bystanders(&file, 1);
     draft.goes(&value);
@@ -241,39 +241,37 @@ fn dl_8(dice: &mut Dice) -> Option<Case> {
 }
 
 /// The target follows one namespace now and followed two before.
-fn dl_10(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_10(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.prune = PruneMode::Always;
-    let kind = draft.dice.one(&Kind::PLAIN);
+    let kind = draft.rng.one(&Kind::PLAIN);
     let name = draft.name("elsewhere");
-    let mut elsewhere = object(kind, &name, draft.dice);
+    let mut elsewhere = object(kind, &name, draft.rng);
     elsewhere["metadata"]["namespace"] = json!("team-b");
     let gone = draft.object(kind);
     let file = draft.path();
     draft.put(&file, elsewhere);
     let at = draft.put(&file, gone.clone());
     let scope = Scope::Namespace(Namespace::new(TEAM).ok()?);
-    let intent = sweep(kind, scope, &[], &[], draft.dice);
+    let intent = sweep(kind, scope, &[], &[], draft.rng);
     draft.intends(intent);
     takes_out(&mut draft, &at, &gone);
     Some(draft.finish())
 }
 
-fn dl_12(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn dl_12(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.prune = PruneMode::Always;
     draft.file("README.md", "# Mirrored\n");
     draft.file(".gittargetignore", "# nothing\n");
     draft.file(".sops.yaml", "creation_rules: []\n");
     draft.file("apps/script.sh", "#!/bin/sh\n");
-    let kinds: BTreeSet<usize> = (0..3)
-        .map(|_| draft.dice.below(Kind::PLAIN.len()))
-        .collect();
+    let kinds: BTreeSet<usize> = (0..3).map(|_| draft.rng.below(Kind::PLAIN.len())).collect();
     for kind in kinds.into_iter().map(|index| Kind::PLAIN[index]) {
         let gone = draft.object(kind);
         let at = draft.put_alone(gone.clone());
         takes_out(&mut draft, &at, &gone);
-        let intent = sweep(kind, scope_of(kind), &[], &[], draft.dice);
+        let intent = sweep(kind, scope_of(kind), &[], &[], draft.rng);
         draft.intends(intent);
     }
     Some(draft.finish())

@@ -8,7 +8,7 @@ use super::case::{Case, Draft, Page, Sheet, path};
 use super::hand::Style;
 use super::objects::{Kind, TEAM, container, live, number, word};
 use super::tweak::{Tweak, some};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A6.
 pub fn rows() -> Vec<Row> {
@@ -19,26 +19,26 @@ pub fn rows() -> Vec<Row> {
             ed_1,
         ),
         Row::promised("ED-2", "any change of an ordinary object", ed_2),
-        Row::promised("ED-2 image", "kubectl set image", |dice| {
-            one(Tweak::Image, dice)
+        Row::promised("ED-2 image", "kubectl set image", |rng| {
+            one(Tweak::Image, rng)
         }),
-        Row::promised("ED-2 labels", "kubectl label and annotate", |dice| {
-            let tweak = dice.one(&[
+        Row::promised("ED-2 labels", "kubectl label and annotate", |rng| {
+            let tweak = rng.one(&[
                 Tweak::Label,
                 Tweak::Unlabel,
                 Tweak::Annotate,
                 Tweak::Unannotate,
             ]);
-            one(tweak, dice)
+            one(tweak, rng)
         }),
-        Row::promised("ED-2 data", "values and keys of a ConfigMap", |dice| {
-            let tweak = dice.one(&[Tweak::DataValue, Tweak::DataAdd, Tweak::DataRemove]);
-            one(tweak, dice)
+        Row::promised("ED-2 data", "values and keys of a ConfigMap", |rng| {
+            let tweak = rng.one(&[Tweak::DataValue, Tweak::DataAdd, Tweak::DataRemove]);
+            one(tweak, rng)
         }),
         Row::allowed(
             "ED-2 anything",
             "any change of a custom object, however odd",
-            |dice| one(Tweak::Anything, dice),
+            |rng| one(Tweak::Anything, rng),
         ),
         Row::promised(
             "ED-3",
@@ -48,7 +48,7 @@ pub fn rows() -> Vec<Row> {
         Row::promised(
             "ED-4",
             "kubectl scale changes the count and nothing else",
-            |dice| one(Tweak::Replicas, dice),
+            |rng| one(Tweak::Replicas, rng),
         ),
         Row::twins("ED-5", "a document that is no mapping is no object", ed_5),
         Row::promised(
@@ -64,8 +64,8 @@ pub fn rows() -> Vec<Row> {
         Row::promised(
             "ED-8",
             "items of a list are added, taken out, changed and moved",
-            |dice| {
-                let tweak = dice.one(&[
+            |rng| {
+                let tweak = rng.one(&[
                     Tweak::ItemAdd,
                     Tweak::ItemRemove,
                     Tweak::ItemField,
@@ -74,7 +74,7 @@ pub fn rows() -> Vec<Row> {
                     Tweak::VariableAdd,
                     Tweak::VariableRemove,
                 ]);
-                one(tweak, dice)
+                one(tweak, rng)
             },
         ),
         Row::promised(
@@ -87,34 +87,34 @@ pub fn rows() -> Vec<Row> {
 }
 
 /// One document somewhere, and one change of its object.
-pub(super) fn one(tweak: Tweak, dice: &mut Dice) -> Option<Case> {
-    styled(None, dice, |_, value, dice| tweak.apply(value, dice))
+pub(super) fn one(tweak: Tweak, rng: &mut Rng) -> Option<Case> {
+    styled(None, rng, |_, value, rng| tweak.apply(value, rng))
 }
 
 /// One document in a given style somewhere, and one change of its object.
 pub(super) fn styled(
     style: Option<Style>,
-    dice: &mut Dice,
-    change: impl Fn(Kind, &Value, &mut Dice) -> Option<Value>,
+    rng: &mut Rng,
+    change: impl Fn(Kind, &Value, &mut Rng) -> Option<Value>,
 ) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = draft.object(kind);
-    let wanted = change(kind, &value, draft.dice)?;
+    let wanted = change(kind, &value, draft.rng)?;
     draft.surroundings();
     let at = draft.put_sheet_anywhere(Sheet::styled(value, style));
     draft.edit(&at, wanted);
     Some(draft.finish())
 }
 
-fn ed_1(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn ed_1(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = draft.object(kind);
-    let wanted = some(&value, draft.dice)?;
+    let wanted = some(&value, draft.rng)?;
     let served = kind.served();
     let key = format!("{}/{}", served.api_version(), served.type_id.resource);
-    match draft.dice.below(3) {
+    match draft.rng.below(3) {
         0 => draft.place(&[(key.as_str(), "declared/{namespace}/{name}.yaml")], None),
         1 => draft.place(
             &[("v1/secrets", "{namespace}/{name}.sops.yaml")],
@@ -128,37 +128,37 @@ fn ed_1(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn ed_2(dice: &mut Dice) -> Option<Case> {
-    styled(None, dice, |_, value, dice| some(value, dice))
+fn ed_2(rng: &mut Rng) -> Option<Case> {
+    styled(None, rng, |_, value, rng| some(value, rng))
 }
 
-fn ed_3(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn ed_3(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let mut value = draft.object(kind);
     // What a server owns stays as the person left it, whatever it is live.
-    let uid = word(draft.dice);
+    let uid = word(draft.rng);
     value["metadata"]["uid"] = json!(uid);
-    if draft.dice.once_in(2) {
+    if draft.rng.once_in(2) {
         value["metadata"]["creationTimestamp"] = Value::Null;
     }
-    if draft.dice.once_in(2) {
-        value["status"] = json!({"phase": word(draft.dice)});
+    if draft.rng.once_in(2) {
+        value["status"] = json!({"phase": word(draft.rng)});
     }
     let mut wanted = value.clone();
-    value["metadata"]["annotations"]["example.com/gone"] = json!(word(draft.dice));
+    value["metadata"]["annotations"]["example.com/gone"] = json!(word(draft.rng));
     if let Some(spec) = value.get_mut("spec").and_then(Value::as_object_mut) {
-        spec.insert("goneToo".to_owned(), json!({"a": number(draft.dice)}));
+        spec.insert("goneToo".to_owned(), json!({"a": number(draft.rng)}));
     }
-    if draft.dice.once_in(2) {
-        wanted = some(&wanted, draft.dice)?;
+    if draft.rng.once_in(2) {
+        wanted = some(&wanted, draft.rng)?;
     }
     let at = draft.put_anywhere(value);
     let mut happened = wanted.clone();
     if let Some(map) = happened.as_object_mut() {
         map.remove("status");
     }
-    let object = live(&happened, draft.dice);
+    let object = live(&happened, draft.rng);
     draft.intends(Intent::Upsert(object));
     draft.becomes(&at, Page::Edited(at.index, wanted));
     Some(draft.finish())
@@ -166,8 +166,8 @@ fn ed_3(dice: &mut Dice) -> Option<Case> {
 
 fn ed_5() -> Result<(), String> {
     let verdict = |text: &str| {
-        let mut dice = Dice::new(1);
-        let mut draft = Draft::new(&mut dice);
+        let mut rng = Rng::new(1);
+        let mut draft = Draft::new(&mut rng);
         draft.file("list.yaml", text);
         draft.refuses_folder();
         let case = draft.finish();
@@ -180,14 +180,14 @@ fn ed_5() -> Result<(), String> {
     }
 }
 
-fn ed_6(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ed_6(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let file = draft.path();
-    let first = Kind::draw(draft.dice);
-    let second = Kind::draw(draft.dice);
+    let first = Kind::draw(draft.rng);
+    let second = Kind::draw(draft.rng);
     let (gone, value) = (draft.object(first), draft.object(second));
-    let wanted = some(&value, draft.dice)?;
-    let count = draft.dice.below(2);
+    let wanted = some(&value, draft.rng)?;
+    let count = draft.rng.below(2);
     draft.bystanders(&file, count);
     let out = draft.put(&file, gone.clone());
     draft.bystanders(&file, count);
@@ -198,11 +198,11 @@ fn ed_6(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn ed_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ed_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
-    for _ in 0..1 + draft.dice.below(4) {
-        let kind = Kind::draw(draft.dice);
+    for _ in 0..1 + draft.rng.below(4) {
+        let kind = Kind::draw(draft.rng);
         let value = draft.object(kind);
         draft.put_anywhere(value.clone());
         draft.happens(&value);
@@ -210,18 +210,18 @@ fn ed_7(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn ed_8_rename(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ed_8_rename(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let value = draft.object(Kind::Deployment);
     let mut wanted = value.clone();
-    let name = word(draft.dice);
-    let added = container(&word(draft.dice), draft.dice);
+    let name = word(draft.rng);
+    let added = container(&word(draft.rng), draft.rng);
     let containers = wanted
         .pointer_mut("/spec/template/spec/containers")?
         .as_array_mut()?;
-    let at = draft.dice.below(containers.len());
+    let at = draft.rng.below(containers.len());
     containers[at]["name"] = json!(name);
-    if draft.dice.once_in(2) {
+    if draft.rng.once_in(2) {
         containers.push(added);
     }
     let at = draft.put_anywhere(value);
@@ -230,11 +230,11 @@ fn ed_8_rename(dice: &mut Dice) -> Option<Case> {
 }
 
 /// A document that the product wrote is edited later: only what changes does.
-fn ed_9(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn ed_9(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = draft.object(kind);
-    let wanted = some(&value, draft.dice)?;
+    let wanted = some(&value, draft.rng)?;
     let object = value.as_object()?;
     let text = manifests::yaml::canonical(object);
     let file = path(&format!("{TEAM}/of-ours.yaml"));

@@ -5,7 +5,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// How somebody writes.
 #[derive(Debug, Clone, Copy)]
@@ -17,7 +17,7 @@ pub struct Style {
     /// Quotes around text that needs none.
     pub quote: Quote,
     /// Whether remarks are written.
-    pub remarks: bool,
+    pub comments: bool,
     /// Whether blank lines are left between keys.
     pub blanks: bool,
     /// Whether small mappings and lists stand in one line.
@@ -54,7 +54,7 @@ pub enum Step {
 
 /// A remark that the hand wrote.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Remark {
+pub struct Comment {
     /// Its text, which no other remark has.
     pub text: String,
     /// Whether it has a line of its own; then `at` leads to the mapping or list around it, and otherwise to the
@@ -70,32 +70,32 @@ pub struct Written {
     /// The lines, each with its end.
     pub text: String,
     /// The remarks in them, in their order.
-    pub remarks: Vec<Remark>,
+    pub comments: Vec<Comment>,
     /// Whether the last value is a block, which would lose its last line break without that of the file.
     pub ends_in_block: bool,
 }
 
 impl Style {
     /// Draws a style.
-    pub fn draw(dice: &mut Dice) -> Self {
+    pub fn draw(rng: &mut Rng) -> Self {
         Self {
-            step: dice.one(&[2, 2, 2, 4]),
-            flush: dice.once_in(2),
-            quote: dice.one(&[Quote::None, Quote::None, Quote::Single, Quote::Double]),
-            remarks: !dice.once_in(4),
-            blanks: dice.once_in(3),
-            flow: dice.once_in(3),
-            odd: dice.once_in(3),
-            folded: dice.once_in(3),
-            shuffled: dice.once_in(3),
+            step: rng.one(&[2, 2, 2, 4]),
+            flush: rng.once_in(2),
+            quote: rng.one(&[Quote::None, Quote::None, Quote::Single, Quote::Double]),
+            comments: !rng.once_in(4),
+            blanks: rng.once_in(3),
+            flow: rng.once_in(3),
+            odd: rng.once_in(3),
+            folded: rng.once_in(3),
+            shuffled: rng.once_in(3),
         }
     }
 }
 
 /// Writes a mapping. Remarks are numbered from `first` on.
-pub fn write(value: &Map<String, Value>, style: Style, first: usize, dice: &mut Dice) -> Written {
+pub fn write(value: &Map<String, Value>, style: Style, first: usize, rng: &mut Rng) -> Written {
     let mut hand = Hand {
-        dice,
+        rng,
         style,
         next: first,
         at: Vec::new(),
@@ -106,7 +106,7 @@ pub fn write(value: &Map<String, Value>, style: Style, first: usize, dice: &mut 
 }
 
 struct Hand<'d> {
-    dice: &'d mut Dice,
+    rng: &'d mut Rng,
     style: Style,
     next: usize,
     at: Vec<Step>,
@@ -126,7 +126,7 @@ impl Hand<'_> {
         self.next += 1;
         let text = format!("# remark {} of a person", self.next);
         self.put(&text);
-        self.written.remarks.push(Remark {
+        self.written.comments.push(Comment {
             text,
             own_line,
             at: self.at.clone(),
@@ -135,7 +135,7 @@ impl Hand<'_> {
 
     /// Ends a line, perhaps behind a remark.
     fn end_line(&mut self) {
-        if self.style.remarks && self.dice.once_in(7) {
+        if self.style.comments && self.rng.once_in(7) {
             self.put(" ");
             self.remark(false);
         }
@@ -145,11 +145,11 @@ impl Hand<'_> {
 
     /// Writes what may stand above an entry.
     fn above(&mut self, column: usize) {
-        if self.style.blanks && self.dice.once_in(8) {
+        if self.style.blanks && self.rng.once_in(8) {
             self.put("\n");
         }
-        if self.style.remarks && self.dice.once_in(10) {
-            let column = if self.dice.once_in(8) { 0 } else { column };
+        if self.style.comments && self.rng.once_in(10) {
+            let column = if self.rng.once_in(8) { 0 } else { column };
             self.pad(column);
             self.remark(true);
             self.put("\n");
@@ -188,7 +188,7 @@ impl Hand<'_> {
         };
         let mut entries: Vec<_> = map.iter().collect();
         if self.style.shuffled && entries.len() > 1 {
-            let turn = self.dice.below(entries.len());
+            let turn = self.rng.below(entries.len());
             entries.rotate_left(turn);
         }
         entries.sort_by_key(|(key, _)| rank(key));
@@ -298,7 +298,7 @@ impl Hand<'_> {
             Value::Array(items) => items.len() < 5 && items.iter().all(small),
             _ => false,
         };
-        fits && !self.at.is_empty() && self.style.flow && !self.dice.once_in(3)
+        fits && !self.at.is_empty() && self.style.flow && !self.rng.once_in(3)
     }
 
     fn in_line(&mut self, value: &Value) {
@@ -352,14 +352,14 @@ impl Hand<'_> {
     }
 
     fn scalar(&mut self, value: &Value, in_flow: bool) -> String {
-        let odd = self.style.odd && self.dice.once_in(3);
+        let odd = self.style.odd && self.rng.once_in(3);
         match value {
             Value::Null if odd && !in_flow => String::new(),
-            Value::Null => self.dice.one(&["null", "~"]).to_owned(),
-            Value::Bool(true) if odd => self.dice.one(&["yes", "on", "True", "TRUE"]).to_owned(),
-            Value::Bool(false) if odd => self.dice.one(&["no", "off", "False", "n"]).to_owned(),
+            Value::Null => self.rng.one(&["null", "~"]).to_owned(),
+            Value::Bool(true) if odd => self.rng.one(&["yes", "on", "True", "TRUE"]).to_owned(),
+            Value::Bool(false) if odd => self.rng.one(&["no", "off", "False", "n"]).to_owned(),
             Value::Number(number) => match number.as_u64() {
-                Some(number) if odd && number > 7 && number < 1 << 30 => match self.dice.below(3) {
+                Some(number) if odd && number > 7 && number < 1 << 30 => match self.rng.below(3) {
                     0 => format!("0{number:o}"),
                     1 => format!("0x{number:X}"),
                     _ => format!("0o{number:o}"),
@@ -368,7 +368,7 @@ impl Hand<'_> {
             },
             Value::String(text) => {
                 let plain = self.style.quote == Quote::None && is_plain(text, in_flow);
-                if plain || (is_plain(text, in_flow) && self.dice.once_in(3)) {
+                if plain || (is_plain(text, in_flow) && self.rng.once_in(3)) {
                     text.clone()
                 } else {
                     quoted(text, self.style.quote)

@@ -5,13 +5,14 @@ use std::sync::{Arc, OnceLock};
 
 use manifests::{Encryption, yaml};
 use model::{Millis, ResourceId};
-use sealing::{
-    Creation, FingerprintKey, Identities, Layout, NewIdentity, RandomSource, SealedDocument, Sealer,
-};
 use serde_json::{Map, Value};
+use sops::{
+    Creation, EncryptedDocument, Encryptor, FingerprintKey, Identities, Layout, NewIdentity,
+    RandomSource,
+};
 
 use super::case::Keys;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The time that everything is sealed at.
 pub(super) const NOW: Millis = 1_800_000_000_000;
@@ -53,10 +54,10 @@ fn fingerprint_key() -> Option<FingerprintKey> {
 
 /// Returns random bytes that are the same in every run.
 pub(super) fn random(seed: u64) -> impl RandomSource {
-    let mut dice = Dice::new(seed);
+    let mut rng = Rng::new(seed);
     move |bytes: &mut [u8]| {
         for byte in bytes {
-            *byte = dice.number().to_le_bytes()[0];
+            *byte = rng.number().to_le_bytes()[0];
         }
     }
 }
@@ -75,10 +76,10 @@ impl Layout for Canonical {
 }
 
 /// Seals an object as a document that stands in a folder already.
-pub(super) fn seal(id: &ResourceId, value: &Value, fingerprint: bool, seed: u64) -> String {
+pub(super) fn encrypt(id: &ResourceId, value: &Value, fingerprint: bool, seed: u64) -> String {
     let key_of_operator = fingerprint.then(fingerprint_key).flatten();
     let mut random = random(seed);
-    let mut sealer = Sealer {
+    let mut encryptor = Encryptor {
         layout: &Canonical,
         random: &mut random,
         now: NOW,
@@ -86,8 +87,8 @@ pub(super) fn seal(id: &ResourceId, value: &Value, fingerprint: bool, seed: u64)
     };
     let creation = Creation::for_recipients(BTreeSet::from([key().recipient()]));
     let object = value.as_object().cloned().unwrap_or_default();
-    let sealed = sealer.new_document(id, &object, &creation);
-    let bytes = sealed
+    let encrypted = encryptor.new_document(id, &object, &creation);
+    let bytes = encrypted
         .expect("what is made here can be sealed")
         .into_bytes();
     String::from_utf8(bytes).expect("a sealed document is text")
@@ -95,7 +96,7 @@ pub(super) fn seal(id: &ResourceId, value: &Value, fingerprint: bool, seed: u64)
 
 /// Opens a document; `None` where it is no sealed one or the key does not open it.
 pub(super) fn open(text: &str) -> Option<Value> {
-    let document = SealedDocument::read(text).ok()?;
+    let document = EncryptedDocument::read(text).ok()?;
     let open = document.open(&key().identities()).ok()?;
     Some(Value::Object(open.plaintext().expose().clone()))
 }

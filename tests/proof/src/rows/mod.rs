@@ -9,10 +9,10 @@
 
 mod deleting;
 mod editing;
+mod encrypted;
 mod namespaces;
 mod placing;
 mod repeating;
-mod sealed;
 mod sharing;
 mod style;
 mod templates;
@@ -26,16 +26,16 @@ pub mod objects;
 pub mod table;
 pub mod tweak;
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 use case::Case;
 
 pub use deleting::rows as deleting;
 pub use editing::rows as editing;
+pub use encrypted::{held_ones as encrypted_and_held, new_ones as encrypted_and_new};
 pub use judge::patch::{Shown, apply as apply_diff};
 pub use namespaces::rows as namespaces;
 pub use placing::rows as placing;
 pub use repeating::rows as repeating;
-pub use sealed::{held_ones as sealed_and_held, new_ones as sealed_and_new};
 pub use sharing::rows as sharing;
 pub use style::rows as style;
 pub use templates::rows as templates;
@@ -51,8 +51,8 @@ pub fn all() -> Vec<Row> {
         sharing(),
         tokens(),
         templates(),
-        sealed_and_new(),
-        sealed_and_held(),
+        encrypted_and_new(),
+        encrypted_and_held(),
         style(),
         repeating(),
     ];
@@ -76,7 +76,7 @@ pub struct Row {
 #[derive(Debug, Clone, Copy)]
 pub enum Proof {
     /// By many cases; a draw that gives none is repeated.
-    Drawn(fn(&mut Dice) -> Option<Case>),
+    Drawn(fn(&mut Rng) -> Option<Case>),
     /// By one case and its twin; what is wrong with them is returned.
     Twins(fn() -> Result<(), String>),
 }
@@ -86,7 +86,7 @@ impl Row {
     pub const fn promised(
         rules: &'static str,
         what: &'static str,
-        draw: fn(&mut Dice) -> Option<Case>,
+        draw: fn(&mut Rng) -> Option<Case>,
     ) -> Self {
         Self {
             rules,
@@ -100,7 +100,7 @@ impl Row {
     pub const fn allowed(
         rules: &'static str,
         what: &'static str,
-        draw: fn(&mut Dice) -> Option<Case>,
+        draw: fn(&mut Rng) -> Option<Case>,
     ) -> Self {
         Self {
             rules,

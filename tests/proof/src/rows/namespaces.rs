@@ -8,7 +8,7 @@ use super::case::{Case, Draft, Page};
 use super::objects::{Kind, TEAM, kept, object};
 use super::placing::built_in;
 use super::tweak::some;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A9.
 pub fn rows() -> Vec<Row> {
@@ -64,14 +64,14 @@ fn bare(value: &Value) -> Value {
 }
 
 fn namespaced(draft: &mut Draft<'_>) -> Value {
-    let kind = draft.dice.one(&Kind::PLAIN);
+    let kind = draft.rng.one(&Kind::PLAIN);
     draft.object(kind)
 }
 
-fn ns_1(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ns_1(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let held = namespaced(&mut draft);
-    let wanted = some(&held, draft.dice)?;
+    let wanted = some(&held, draft.rng)?;
     let at = draft.put_anywhere(held);
     draft.edit(&at, wanted);
     let new = namespaced(&mut draft);
@@ -80,11 +80,11 @@ fn ns_1(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn ns_2_true(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ns_2_true(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.serialize_namespace = Some(true);
     let held = namespaced(&mut draft);
-    let wanted = some(&held, draft.dice)?;
+    let wanted = some(&held, draft.rng)?;
     let at = draft.put_anywhere(held);
     draft.edit(&at, wanted);
     let new = namespaced(&mut draft);
@@ -93,11 +93,11 @@ fn ns_2_true(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn ns_2_false_new(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ns_2_false_new(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.serialize_namespace = Some(false);
     draft.surroundings();
-    for _ in 0..1 + draft.dice.below(3) {
+    for _ in 0..1 + draft.rng.below(3) {
         let new = namespaced(&mut draft);
         let new = draft.arrives(&new);
         draft.comes(&built_in(&new), bare(&new));
@@ -105,24 +105,24 @@ fn ns_2_false_new(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn ns_2_false_edit(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ns_2_false_edit(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.serialize_namespace = Some(false);
     draft.surroundings();
     let held = namespaced(&mut draft);
-    let wanted = some(&held, draft.dice)?;
+    let wanted = some(&held, draft.rng)?;
     let at = draft.put_anywhere(bare(&held));
     draft.happens(&wanted);
     draft.becomes(&at, Page::Edited(at.index, bare(&wanted)));
     Some(draft.finish())
 }
 
-fn ns_2_cluster(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    draft.policy.serialize_namespace = draft.dice.one(&[None, Some(true), Some(false)]);
-    let kind = draft.dice.one(&[Kind::ClusterRole, Kind::Zone]);
+fn ns_2_cluster(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    draft.policy.serialize_namespace = draft.rng.one(&[None, Some(true), Some(false)]);
+    let kind = draft.rng.one(&[Kind::ClusterRole, Kind::Zone]);
     let held = draft.object(kind);
-    let wanted = some(&held, draft.dice)?;
+    let wanted = some(&held, draft.rng)?;
     let at = draft.put_anywhere(held);
     draft.edit(&at, wanted);
     let new = draft.object(kind);
@@ -131,22 +131,22 @@ fn ns_2_cluster(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn ns_3(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ns_3(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.serialize_namespace = Some(false);
     let held = namespaced(&mut draft);
-    let wanted = some(&held, draft.dice)?;
+    let wanted = some(&held, draft.rng)?;
     let at = draft.put_anywhere(held);
     draft.happens(&wanted);
     draft.becomes(&at, Page::Edited(at.index, bare(&wanted)));
     Some(draft.finish())
 }
 
-fn ns_3_alone(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let with = draft.dice.once_in(2);
+fn ns_3_alone(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let with = draft.rng.once_in(2);
     draft.policy.serialize_namespace = Some(false);
-    for _ in 0..1 + draft.dice.below(3) {
+    for _ in 0..1 + draft.rng.below(3) {
         let held = namespaced(&mut draft);
         let written = if with { held.clone() } else { bare(&held) };
         draft.put_anywhere(written);
@@ -157,9 +157,9 @@ fn ns_3_alone(dice: &mut Dice) -> Option<Case> {
 
 /// A document without a namespace belongs to nobody where nothing says whose it is; a new object of that name gets
 /// a document of its own.
-fn ns_4(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    draft.policy.serialize_namespace = draft.dice.one(&[None, Some(true)]);
+fn ns_4(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    draft.policy.serialize_namespace = draft.rng.one(&[None, Some(true)]);
     let held = namespaced(&mut draft);
     let path = super::case::path(&format!("{TEAM}/lies-here.yaml"));
     draft.put(&path, bare(&held));
@@ -168,19 +168,19 @@ fn ns_4(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn ns_6(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ns_6(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.serialize_namespace = Some(false);
     let held = namespaced(&mut draft);
     draft.put_anywhere(bare(&held));
-    let kind = draft.dice.one(&Kind::PLAIN);
+    let kind = draft.rng.one(&Kind::PLAIN);
     let name = draft.name("other");
-    let mut other = object(kind, &name, draft.dice);
-    let is_one = draft.dice.once_in(2);
+    let mut other = object(kind, &name, draft.rng);
+    let is_one = draft.rng.once_in(2);
     if is_one {
         // The twin: of one namespace both land.
         let at = draft.put_anywhere(bare(&other));
-        let wanted_other = some(&other, draft.dice)?;
+        let wanted_other = some(&other, draft.rng)?;
         draft.happens(&wanted_other);
         draft.becomes(&at, Page::Edited(at.index, bare(&wanted_other)));
         draft.happens(&held);
@@ -188,17 +188,17 @@ fn ns_6(dice: &mut Dice) -> Option<Case> {
     }
     other["metadata"]["namespace"] = json!("team-b");
     for value in [&held, &other] {
-        let object = kept(value, draft.dice);
+        let object = kept(value, draft.rng);
         draft.intends(manifests::Intent::Upsert(object));
         draft.refuses(value, RefusalCode::MultipleSourceNamespaces);
     }
     Some(draft.finish())
 }
 
-fn ns_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn ns_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let held = draft.object(Kind::ClusterRole);
-    let wanted = some(&held, draft.dice)?;
+    let wanted = some(&held, draft.rng)?;
     let with = |value: &Value| {
         let mut value = value.clone();
         value["metadata"]["namespace"] = json!("of-no-effect");

@@ -8,7 +8,7 @@ use model::{DesiredObject, LiveObject, Namespace, ObjectName, ResourceId, Served
 use serde_json::{Map, Value, json};
 
 use crate::change::{AWKWARD, LINES};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The namespace that most objects are in.
 pub const TEAM: &str = "team-a";
@@ -80,11 +80,11 @@ impl Kind {
     ];
 
     /// Draws a kind that is written as it is, in a namespace or without.
-    pub fn draw(dice: &mut Dice) -> Self {
-        if dice.once_in(6) {
-            dice.one(&[Self::ClusterRole, Self::Zone])
+    pub fn draw(rng: &mut Rng) -> Self {
+        if rng.once_in(6) {
+            rng.one(&[Self::ClusterRole, Self::Zone])
         } else {
-            dice.one(&Self::PLAIN)
+            rng.one(&Self::PLAIN)
         }
     }
 
@@ -168,208 +168,208 @@ pub fn id_of(value: &Value) -> ResourceId {
 }
 
 /// Makes an object of a kind.
-pub fn object(kind: Kind, name: &str, dice: &mut Dice) -> Value {
+pub fn object(kind: Kind, name: &str, rng: &mut Rng) -> Value {
     let mut metadata = Map::new();
     metadata.insert("name".to_owned(), name.into());
     if kind.is_namespaced() {
         metadata.insert("namespace".to_owned(), TEAM.into());
     }
-    if !dice.once_in(3) {
-        let labels = json!({"app.kubernetes.io/name": word(dice), "team": word(dice)});
+    if !rng.once_in(3) {
+        let labels = json!({"app.kubernetes.io/name": word(rng), "team": word(rng)});
         metadata.insert("labels".to_owned(), labels);
     }
-    if dice.once_in(3) {
-        let annotations = json!({"example.com/owner": sentence(dice), "example.com/rank": number(dice).to_string()});
+    if rng.once_in(3) {
+        let annotations = json!({"example.com/owner": sentence(rng), "example.com/rank": number(rng).to_string()});
         metadata.insert("annotations".to_owned(), annotations);
     }
     let served = kind.served();
     let mut value = json!({
         "apiVersion": served.api_version(), "kind": served.kind, "metadata": metadata,
     });
-    if let (Some(map), Value::Object(body)) = (value.as_object_mut(), body(kind, dice)) {
+    if let (Some(map), Value::Object(body)) = (value.as_object_mut(), body(kind, rng)) {
         map.extend(body);
     }
     value
 }
 
-fn body(kind: Kind, dice: &mut Dice) -> Value {
+fn body(kind: Kind, rng: &mut Rng) -> Value {
     match kind {
-        Kind::ConfigMap => json!({"data": data(dice)}),
+        Kind::ConfigMap => json!({"data": data(rng)}),
         Kind::Secret => json!({"type": "Opaque", "data": {
-            "password": base64(dice), "token": base64(dice), "user": base64(dice),
+            "password": base64(rng), "token": base64(rng), "user": base64(rng),
         }}),
-        Kind::TenantSecret => json!({"data": {"token": base64(dice), "user": base64(dice)}}),
+        Kind::TenantSecret => json!({"data": {"token": base64(rng), "user": base64(rng)}}),
         Kind::Service => json!({"spec": {
-            "selector": {"app": word(dice)},
-            "ports": [port("http", dice), port("metrics", dice)],
+            "selector": {"app": word(rng)},
+            "ports": [port("http", rng), port("metrics", rng)],
         }}),
         Kind::ServiceAccount => json!({
-            "automountServiceAccountToken": dice.once_in(2),
-            "imagePullSecrets": [{"name": word(dice)}, {"name": word(dice)}],
+            "automountServiceAccountToken": rng.once_in(2),
+            "imagePullSecrets": [{"name": word(rng)}, {"name": word(rng)}],
         }),
         Kind::Deployment => {
-            let app = word(dice);
+            let app = word(rng);
             json!({"spec": {
-                "replicas": 2 + dice.below(40),
+                "replicas": 2 + rng.below(40),
                 "selector": {"matchLabels": {"app": app}},
-                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(dice)},
+                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(rng)},
             }})
         }
         Kind::StatefulSet => {
-            let app = word(dice);
+            let app = word(rng);
             json!({"spec": {
-                "serviceName": word(dice),
-                "replicas": 2 + dice.below(40),
+                "serviceName": word(rng),
+                "replicas": 2 + rng.below(40),
                 "selector": {"matchLabels": {"app": app}},
-                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(dice)},
+                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(rng)},
             }})
         }
         Kind::DaemonSet => {
-            let app = word(dice);
+            let app = word(rng);
             json!({"spec": {
                 "selector": {"matchLabels": {"app": app}},
-                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(dice)},
+                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(rng)},
             }})
         }
         Kind::Rollout => {
-            let app = word(dice);
+            let app = word(rng);
             json!({"spec": {
-                "replicas": 2 + dice.below(40),
+                "replicas": 2 + rng.below(40),
                 "selector": {"matchLabels": {"app": app}},
-                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(dice)},
+                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(rng)},
             }})
         }
         Kind::ReplicationController => {
-            let app = word(dice);
+            let app = word(rng);
             json!({"spec": {
-                "replicas": 2 + dice.below(40),
+                "replicas": 2 + rng.below(40),
                 "selector": {"app": app},
-                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(dice)},
+                "template": {"metadata": {"labels": {"app": app}}, "spec": pod(rng)},
             }})
         }
         Kind::CronJob => json!({"spec": {
-            "schedule": format!("{} * * * *", dice.below(60)),
-            "suspend": dice.once_in(2),
+            "schedule": format!("{} * * * *", rng.below(60)),
+            "suspend": rng.once_in(2),
             "jobTemplate": {"spec": {"template": {"spec": {
-                "restartPolicy": "OnFailure", "containers": [container("job", dice)],
+                "restartPolicy": "OnFailure", "containers": [container("job", rng)],
             }}}},
         }}),
         Kind::Ingress => json!({"spec": {
-            "ingressClassName": word(dice),
-            "rules": [rule(dice), rule(dice)],
+            "ingressClassName": word(rng),
+            "rules": [rule(rng), rule(rng)],
         }}),
         Kind::ClusterRole => json!({"rules": [
             {"apiGroups": ["apps"], "resources": ["deployments"], "verbs": ["get", "list"]},
-            {"apiGroups": [""], "resources": [word(dice), "configmaps"], "verbs": ["watch", "get"]},
+            {"apiGroups": [""], "resources": [word(rng), "configmaps"], "verbs": ["watch", "get"]},
         ]}),
         Kind::Widget | Kind::Zone => json!({"spec": {
-            "size": number(dice), "ratio": 0.5, "enabled": dice.once_in(2), "title": sentence(dice),
-            "items": [word(dice), word(dice), word(dice)],
-            "parts": [{"name": word(dice), "weight": number(dice)}, {"name": word(dice), "weight": number(dice)}],
-            "deep": {"er": {"value": word(dice), "mode": 420}},
+            "size": number(rng), "ratio": 0.5, "enabled": rng.once_in(2), "title": sentence(rng),
+            "items": [word(rng), word(rng), word(rng)],
+            "parts": [{"name": word(rng), "weight": number(rng)}, {"name": word(rng), "weight": number(rng)}],
+            "deep": {"er": {"value": word(rng), "mode": 420}},
         }}),
     }
 }
 
-fn pod(dice: &mut Dice) -> Value {
-    let mut containers = vec![container("app", dice)];
-    if dice.once_in(2) {
-        containers.push(container("sidecar", dice));
+fn pod(rng: &mut Rng) -> Value {
+    let mut containers = vec![container("app", rng)];
+    if rng.once_in(2) {
+        containers.push(container("sidecar", rng));
     }
-    json!({"serviceAccountName": word(dice), "containers": containers, "volumes": [
-        {"name": "scratch", "emptyDir": {}}, {"name": "config", "configMap": {"name": word(dice)}},
+    json!({"serviceAccountName": word(rng), "containers": containers, "volumes": [
+        {"name": "scratch", "emptyDir": {}}, {"name": "config", "configMap": {"name": word(rng)}},
     ]})
 }
 
 /// Makes a container.
-pub fn container(name: &str, dice: &mut Dice) -> Value {
+pub fn container(name: &str, rng: &mut Rng) -> Value {
     json!({
-        "name": name, "image": image(dice), "args": [format!("--{}", word(dice)), word(dice)],
-        "env": [{"name": "MODE", "value": word(dice)}, {"name": "LEVEL", "value": number(dice).to_string()}],
-        "ports": [{"name": "http", "containerPort": 1 + dice.below(60_000)}],
+        "name": name, "image": image(rng), "args": [format!("--{}", word(rng)), word(rng)],
+        "env": [{"name": "MODE", "value": word(rng)}, {"name": "LEVEL", "value": number(rng).to_string()}],
+        "ports": [{"name": "http", "containerPort": 1 + rng.below(60_000)}],
         "resources": {"limits": {"cpu": "500m", "memory": "64Mi"}},
     })
 }
 
 /// Makes the port of a Service.
-pub fn port(name: &str, dice: &mut Dice) -> Value {
-    json!({"name": name, "port": 1 + dice.below(30_000), "targetPort": 30_001 + dice.below(30_000)})
+pub fn port(name: &str, rng: &mut Rng) -> Value {
+    json!({"name": name, "port": 1 + rng.below(30_000), "targetPort": 30_001 + rng.below(30_000)})
 }
 
 /// Makes a rule of an Ingress.
-pub fn rule(dice: &mut Dice) -> Value {
-    json!({"host": format!("{}.example.com", word(dice)), "http": {"paths": [{
+pub fn rule(rng: &mut Rng) -> Value {
+    json!({"host": format!("{}.example.com", word(rng)), "http": {"paths": [{
         "path": "/", "pathType": "Prefix",
-        "backend": {"service": {"name": word(dice), "port": {"number": 1 + dice.below(60_000)}}},
+        "backend": {"service": {"name": word(rng), "port": {"number": 1 + rng.below(60_000)}}},
     }]}})
 }
 
-fn data(dice: &mut Dice) -> Map<String, Value> {
+fn data(rng: &mut Rng) -> Map<String, Value> {
     let mut data = Map::new();
-    for index in 0..2 + dice.below(4) {
-        data.insert(format!("key-{index}"), text(dice));
+    for index in 0..2 + rng.below(4) {
+        data.insert(format!("key-{index}"), text(rng));
     }
     data
 }
 
 /// Returns a text of any kind.
-pub fn text(dice: &mut Dice) -> Value {
-    match dice.below(6) {
-        0 => dice.one(&AWKWARD).into(),
-        1 => dice.one(&LINES).into(),
-        2 => sentence(dice).into(),
-        3 => format!("first line {}\nsecond: line\n", dice.below(1000)).into(),
-        _ => word(dice).into(),
+pub fn text(rng: &mut Rng) -> Value {
+    match rng.below(6) {
+        0 => rng.one(&AWKWARD).into(),
+        1 => rng.one(&LINES).into(),
+        2 => sentence(rng).into(),
+        3 => format!("first line {}\nsecond: line\n", rng.below(1000)).into(),
+        _ => word(rng).into(),
     }
 }
 
 /// Returns a word that is hardly ever drawn twice.
-pub fn word(dice: &mut Dice) -> String {
-    let stem = dice.one(&["cart", "mail", "auth", "search", "pay"]);
-    format!("{stem}-{}", dice.below(1_000_000))
+pub fn word(rng: &mut Rng) -> String {
+    let stem = rng.one(&["cart", "mail", "auth", "search", "pay"]);
+    format!("{stem}-{}", rng.below(1_000_000))
 }
 
 /// Returns some words.
-pub fn sentence(dice: &mut Dice) -> String {
+pub fn sentence(rng: &mut Rng) -> String {
     format!(
         "{} goes to {} by way of {}",
-        word(dice),
-        word(dice),
-        word(dice)
+        word(rng),
+        word(rng),
+        word(rng)
     )
 }
 
 /// Returns a number that is hardly ever drawn twice.
-pub fn number(dice: &mut Dice) -> u64 {
-    100 + dice.number() % 1_000_000
+pub fn number(rng: &mut Rng) -> u64 {
+    100 + rng.number() % 1_000_000
 }
 
 /// Returns the name of an image.
-pub fn image(dice: &mut Dice) -> String {
-    let tag = dice.below(1_000_000);
-    match dice.below(4) {
-        0 => format!("registry.example.com:5000/shop/{}:{tag}", word(dice)),
-        1 => format!("quay.io/shop/{}@sha256:{tag:064x}", word(dice)),
-        _ => format!("{}:1.{tag}", word(dice)),
+pub fn image(rng: &mut Rng) -> String {
+    let tag = rng.below(1_000_000);
+    match rng.below(4) {
+        0 => format!("registry.example.com:5000/shop/{}:{tag}", word(rng)),
+        1 => format!("quay.io/shop/{}@sha256:{tag:064x}", word(rng)),
+        _ => format!("{}:1.{tag}", word(rng)),
     }
 }
 
 /// Returns random bytes as Secrets hold them.
-pub fn base64(dice: &mut Dice) -> String {
+pub fn base64(rng: &mut Rng) -> String {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    (0..24).map(|_| char::from(dice.one(DIGITS))).collect()
+    (0..24).map(|_| char::from(rng.one(DIGITS))).collect()
 }
 
 /// Makes the live object: what the cluster adds to what a person wrote.
-pub fn live(value: &Value, dice: &mut Dice) -> Arc<DesiredObject> {
+pub fn live(value: &Value, rng: &mut Rng) -> Arc<DesiredObject> {
     let mut value = value.clone();
-    if !dice.once_in(3) {
+    if !rng.once_in(3) {
         value = filled(&value);
         if let Some(metadata) = value.pointer_mut("/spec/template/metadata") {
             add(metadata, "creationTimestamp", Value::Null);
         }
     }
-    kept(&value, dice)
+    kept(&value, rng)
 }
 
 /// Fills in what a server does where a person wrote nothing.
@@ -381,10 +381,10 @@ pub fn filled(value: &Value) -> Value {
 }
 
 /// Makes the live object of exactly this, with nothing but what a server keeps for itself.
-pub fn kept(value: &Value, dice: &mut Dice) -> Arc<DesiredObject> {
+pub fn kept(value: &Value, rng: &mut Rng) -> Arc<DesiredObject> {
     let kind = Kind::of(value);
     let mut value = value.clone();
-    add_bookkeeping(&mut value, kind, dice);
+    add_bookkeeping(&mut value, kind, rng);
     let value = value.as_object().cloned().unwrap_or_default();
     let live = LiveObject {
         served: Arc::new(kind.served()),
@@ -393,19 +393,19 @@ pub fn kept(value: &Value, dice: &mut Dice) -> Arc<DesiredObject> {
     Arc::new(sanitize(&live).expect("what is made here is mirrored"))
 }
 
-fn add_bookkeeping(value: &mut Value, kind: Kind, dice: &mut Dice) {
+fn add_bookkeeping(value: &mut Value, kind: Kind, rng: &mut Rng) {
     let metadata = &mut value["metadata"];
     if kind.is_namespaced() {
         add(metadata, "namespace", json!(TEAM));
     }
     metadata["uid"] = json!(format!(
         "00000000-0000-0000-0000-{:012}",
-        dice.below(1_000_000)
+        rng.below(1_000_000)
     ));
-    metadata["resourceVersion"] = json!(dice.below(1_000_000).to_string());
-    metadata["generation"] = json!(1 + dice.below(9));
+    metadata["resourceVersion"] = json!(rng.below(1_000_000).to_string());
+    metadata["generation"] = json!(1 + rng.below(9));
     metadata["creationTimestamp"] = json!("2026-01-02T03:04:05Z");
-    if dice.once_in(2) {
+    if rng.once_in(2) {
         let last = json!("{\"apiVersion\":\"v1\"}\n");
         add(metadata, "annotations", json!({}));
         metadata["annotations"]["kubectl.kubernetes.io/last-applied-configuration"] = last;

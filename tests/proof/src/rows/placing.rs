@@ -11,7 +11,7 @@ use super::Row;
 use super::case::{After, Case, Draft, path};
 use super::objects::{Kind, id_of, object, word};
 use super::tweak::{Tweak, some};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A7 and A8.
 pub fn rows() -> Vec<Row> {
@@ -96,16 +96,16 @@ pub(super) fn key_of(kind: Kind) -> String {
     format!("{}/{}", served.api_version(), served.type_id.resource)
 }
 
-fn pl_1(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pl_1(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     draft.surroundings();
     let value = newcomer(&mut draft, kind);
     let name = value["metadata"]["name"]
         .as_str()
         .unwrap_or_default()
         .to_owned();
-    let (by_type, default) = (draft.dice.once_in(2), draft.dice.once_in(2));
+    let (by_type, default) = (draft.rng.once_in(2), draft.rng.once_in(2));
     let key = key_of(kind);
     let mut routes = vec![("v1/secrets", "{namespace}/secrets/{name}.sops.yaml")];
     if by_type {
@@ -122,11 +122,11 @@ fn pl_1(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn pl_2(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pl_2(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let elsewhere = draft.path();
-    for _ in 0..1 + draft.dice.below(4) {
+    for _ in 0..1 + draft.rng.below(4) {
         let other = draft.object(kind);
         draft.put(&elsewhere, other);
     }
@@ -135,9 +135,9 @@ fn pl_2(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn pl_3(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pl_3(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let served = kind.served();
     let resource = &served.type_id.resource;
     let group = match &*served.type_id.group {
@@ -149,34 +149,34 @@ fn pl_3(dice: &mut Dice) -> Option<Case> {
         format!("x{group}/{}/{resource}", served.version),
         format!("{}/x{resource}", served.api_version()),
     ];
-    let near = draft.dice.pick(&close)?.clone();
+    let near = draft.rng.pick(&close)?.clone();
     draft.place(&[(near.as_str(), "wrong/{name}.yaml")], None);
     let value = newcomer(&mut draft, kind);
     draft.comes(&built_in(&value), value);
     Some(draft.finish())
 }
 
-fn pl_4(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn pl_4(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
-    for _ in 0..1 + draft.dice.below(3) {
-        let kind = Kind::draw(draft.dice);
+    for _ in 0..1 + draft.rng.below(3) {
+        let kind = Kind::draw(draft.rng);
         let value = newcomer(&mut draft, kind);
         draft.comes(&built_in(&value), value);
     }
     Some(draft.finish())
 }
 
-fn pl_15(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn pl_15(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.surroundings();
     draft.place(
         &[("v1/secrets", "{namespace}/{name}.sops.yaml")],
         Some("bundle/all.yaml"),
     );
     let mut arrived = BTreeMap::new();
-    for _ in 0..2 + draft.dice.below(4) {
-        let kind = Kind::draw(draft.dice);
+    for _ in 0..2 + draft.rng.below(4) {
+        let kind = Kind::draw(draft.rng);
         let value = newcomer(&mut draft, kind);
         arrived.insert(id_of(&value), value);
     }
@@ -186,14 +186,14 @@ fn pl_15(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn pl_16(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pl_16(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let key = key_of(kind);
     draft.place(&[(key.as_str(), "bundle.yaml")], None);
     let file = path("bundle.yaml");
-    for _ in 0..1 + draft.dice.below(3) {
-        let kind = Kind::draw(draft.dice);
+    for _ in 0..1 + draft.rng.below(3) {
+        let kind = Kind::draw(draft.rng);
         let standing = draft.object(kind);
         draft.put(&file, standing);
     }
@@ -202,28 +202,28 @@ fn pl_16(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn pl_17(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pl_17(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let mut value = draft.object(kind);
-    value["metadata"]["labels"]["team"] = json!(word(draft.dice));
+    value["metadata"]["labels"]["team"] = json!(word(draft.rng));
     let key = key_of(kind);
     draft.place(&[(key.as_str(), "{label:team}/{name}.yaml")], None);
     let team = value.pointer("/metadata/labels/team")?.as_str()?;
     let name = value["metadata"]["name"].as_str()?;
     let file = path(&format!("{team}/{name}.yaml"));
-    let tweak = draft.dice.one(&[Tweak::Label, Tweak::Unlabel]);
-    let wanted = tweak.apply(&value, draft.dice)?;
+    let tweak = draft.rng.one(&[Tweak::Label, Tweak::Unlabel]);
+    let wanted = tweak.apply(&value, draft.rng)?;
     let at = draft.put(&file, value);
     draft.edit(&at, wanted);
     Some(draft.finish())
 }
 
-fn pi_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pi_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = draft.object(kind);
-    let wanted = some(&value, draft.dice)?;
+    let wanted = some(&value, draft.rng)?;
     let key = key_of(kind);
     draft.place(&[(key.as_str(), "declared/{name}.yaml")], None);
     let at = draft.put_anywhere(value.clone());
@@ -234,8 +234,8 @@ fn pi_7(dice: &mut Dice) -> Option<Case> {
 
 /// The rung itself: no plain folder has a kustomization.
 fn pl_5() -> Result<(), String> {
-    let mut dice = Dice::new(1);
-    let value = object(Kind::ConfigMap, "app", &mut dice);
+    let mut rng = Rng::new(1);
+    let value = object(Kind::ConfigMap, "app", &mut rng);
     let (id, served) = (id_of(&value), Kind::ConfigMap.served());
     let subject = Subject {
         id: &id,
@@ -272,20 +272,20 @@ fn pl_5() -> Result<(), String> {
         .ok_or_else(|| format!("{found:?}"))
 }
 
-fn pl_19(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pl_19(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = newcomer(&mut draft, kind);
     let name = value["metadata"]["name"].as_str()?.to_owned();
     let key = key_of(kind);
     let template = "declared/{name}.yaml";
     draft.place(&[(key.as_str(), template)], None);
     let below = format!("declared/{name}.yaml");
-    match draft.dice.below(3) {
+    match draft.rng.below(3) {
         0 => draft.file(&format!("{below}/note.txt"), "a folder stands here\n"),
         1 => draft.file("declared", "a file stands where a folder should be\n"),
         _ => {
-            let long = word(draft.dice).repeat(60);
+            let long = word(draft.rng).repeat(60);
             let template = format!("declared/{long}{{name}}.yaml");
             draft.place(&[(key.as_str(), template.as_str())], None);
         }
@@ -300,11 +300,11 @@ fn pl_19(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn rg_2(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn rg_2(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let file = path("apps/existing.yaml");
     draft.bystanders(&file, 2);
-    let kind = Kind::draw(draft.dice);
+    let kind = Kind::draw(draft.rng);
     let key = key_of(kind);
     draft.place(&[(key.as_str(), "apps/{name}.yaml")], None);
     let value = newcomer(&mut draft, kind);
@@ -313,24 +313,24 @@ fn rg_2(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn rg_4(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn rg_4(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let above = RepoPath::new("kustomization.yaml").ok()?;
-    let kind = Kind::draw(draft.dice);
-    let is_listed = draft.dice.once_in(2);
+    let kind = Kind::draw(draft.rng);
+    let is_listed = draft.rng.once_in(2);
     let list = match is_listed {
         true => "resources:\n  - live/a.yaml # ours\n",
         false => "resources: []\n",
     };
     draft.file_at(&above, list.as_bytes());
-    if draft.dice.once_in(2) {
+    if draft.rng.once_in(2) {
         let value = draft.object(kind);
         draft.put(&path("a.yaml"), value.clone());
         draft.goes(&value);
         match is_listed {
             // It would leave the build above without a file that it lists.
             true => draft.refuses(&value, RefusalCode::WriteBoundaryRefused),
-            false => draft.turns(&path("a.yaml"), After::Gone),
+            false => draft.host_limiter(&path("a.yaml"), After::Gone),
         }
     } else {
         let value = newcomer(&mut draft, kind);

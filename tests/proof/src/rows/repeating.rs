@@ -11,7 +11,7 @@ use super::deleting::twice;
 use super::objects::{Kind, id_of, live};
 use super::placing::built_in;
 use super::tweak::some;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A20.
 pub fn rows() -> Vec<Row> {
@@ -71,12 +71,12 @@ struct Past {
 }
 
 /// Something is edited, something goes, something is seen and is as it was.
-fn past(dice: &mut Dice, is_swept: bool, is_saved: bool) -> Option<Past> {
-    let mut draft = Draft::new(dice);
+fn past(rng: &mut Rng, is_swept: bool, is_saved: bool) -> Option<Past> {
+    let mut draft = Draft::new(rng);
     draft.policy.prune = PruneMode::Always;
-    let kind = draft.dice.one(&Kind::PLAIN);
+    let kind = draft.rng.one(&Kind::PLAIN);
     let (edited, gone, same) = (draft.object(kind), draft.object(kind), draft.object(kind));
-    let wanted = some(&edited, draft.dice)?;
+    let wanted = some(&edited, draft.rng)?;
     for value in [&edited, &gone, &same] {
         draft.put_alone(value.clone());
     }
@@ -87,7 +87,7 @@ fn past(dice: &mut Dice, is_swept: bool, is_saved: bool) -> Option<Past> {
             selector: Selector::everything(),
         };
         let objects = [&wanted, &same]
-            .map(|value| live(value, draft.dice))
+            .map(|value| live(value, draft.rng))
             .to_vec();
         draft.intends(Intent::Sweep {
             collection,
@@ -114,9 +114,9 @@ fn past(dice: &mut Dice, is_swept: bool, is_saved: bool) -> Option<Past> {
     })
 }
 
-fn rp_1(dice: &mut Dice) -> Option<Case> {
-    let past = past(dice, false, false)?;
-    let mut draft = Draft::new(dice);
+fn rp_1(rng: &mut Rng) -> Option<Case> {
+    let past = past(rng, false, false)?;
+    let mut draft = Draft::new(rng);
     let file = draft.path();
     draft.bystanders(&file, 1);
     let at = draft.put(&file, past.edited.clone());
@@ -129,10 +129,10 @@ fn rp_1(dice: &mut Dice) -> Option<Case> {
 }
 
 /// Others changed meanwhile what the write left as it was.
-fn rp_1_nothing(dice: &mut Dice) -> Option<Case> {
-    let past = past(dice, false, false)?;
-    let theirs = some(&past.same, dice)?;
-    let mut draft = Draft::new(dice);
+fn rp_1_nothing(rng: &mut Rng) -> Option<Case> {
+    let past = past(rng, false, false)?;
+    let theirs = some(&past.same, rng)?;
+    let mut draft = Draft::new(rng);
     draft.put_anywhere(theirs);
     let at = draft.put_anywhere(past.edited);
     draft.becomes(&at, Page::Edited(at.index, past.wanted));
@@ -140,11 +140,11 @@ fn rp_1_nothing(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn rp_2(dice: &mut Dice) -> Option<Case> {
-    let past = past(dice, true, false)?;
-    let mut draft = Draft::new(dice);
+fn rp_2(rng: &mut Rng) -> Option<Case> {
+    let past = past(rng, true, false)?;
+    let mut draft = Draft::new(rng);
     draft.policy.prune = draft
-        .dice
+        .rng
         .one(&[PruneMode::Always, PruneMode::OnEvent, PruneMode::Never]);
     let file = draft.path();
     // The new one of others is of the swept type, and stays.
@@ -161,10 +161,10 @@ fn rp_2(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn rp_3(dice: &mut Dice) -> Option<Case> {
-    let past = past(dice, false, true)?;
-    let theirs = some(&past.same, dice)?;
-    let mut draft = Draft::new(dice);
+fn rp_3(rng: &mut Rng) -> Option<Case> {
+    let past = past(rng, false, true)?;
+    let theirs = some(&past.same, rng)?;
+    let mut draft = Draft::new(rng);
     let back = draft.put_anywhere(theirs);
     draft.becomes(&back, Page::Edited(back.index, past.same));
     let at = draft.put_anywhere(past.edited);
@@ -173,15 +173,15 @@ fn rp_3(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn rp_4(dice: &mut Dice) -> Option<Case> {
-    let past = past(dice, false, false)?;
-    let mut draft = Draft::new(dice);
-    if draft.dice.once_in(2) {
+fn rp_4(rng: &mut Rng) -> Option<Case> {
+    let past = past(rng, false, false)?;
+    let mut draft = Draft::new(rng);
+    if draft.rng.once_in(2) {
         draft.put_anywhere(past.edited);
         draft.file("values.yaml", "replicas: 2\n");
         draft.refuses_folder();
     } else {
-        let sheet = twice(&past.edited, draft.dice);
+        let sheet = twice(&past.edited, draft.rng);
         draft.put_sheet_anywhere(sheet);
         draft.refuses(&past.edited, RefusalCode::WriteBoundaryRefused);
         let out = draft.put_anywhere(past.gone.clone());
@@ -192,8 +192,8 @@ fn rp_4(dice: &mut Dice) -> Option<Case> {
 }
 
 fn rp_6() -> Result<(), String> {
-    let mut dice = Dice::new(1);
-    let mut draft = Draft::new(&mut dice);
+    let mut rng = Rng::new(1);
+    let mut draft = Draft::new(&mut rng);
     let value = draft.object(Kind::ConfigMap);
     draft.happens(&value);
     let case = draft.finish();
@@ -210,16 +210,16 @@ fn rp_6() -> Result<(), String> {
     }
 }
 
-fn rp_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn rp_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.policy.bootstrap = true;
-    let kind = Kind::draw(draft.dice);
+    let kind = Kind::draw(draft.rng);
     let new = draft.object(kind);
     let new = draft.arrives(&new);
     draft.comes(&built_in(&new), new);
-    if draft.dice.once_in(2) {
-        draft.turns(&path("README.md"), After::There);
-        draft.turns(&path(".gittargetignore"), After::There);
+    if draft.rng.once_in(2) {
+        draft.host_limiter(&path("README.md"), After::There);
+        draft.host_limiter(&path(".gittargetignore"), After::There);
     } else {
         let file = draft.path();
         draft.bystanders(&file, 1);

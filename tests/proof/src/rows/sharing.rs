@@ -9,7 +9,7 @@ use super::hand::{Style, write};
 use super::objects::{Kind, id_of};
 use super::placing::built_in;
 use super::tweak::{Tweak, some};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A15.
 pub fn rows() -> Vec<Row> {
@@ -34,32 +34,32 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-fn md_1(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn md_1(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let file = draft.path();
-    let (before, behind) = (draft.dice.below(3), draft.dice.below(3));
+    let (before, behind) = (draft.rng.below(3), draft.rng.below(3));
     draft.bystanders(&file, before);
-    let kind = Kind::draw(draft.dice);
+    let kind = Kind::draw(draft.rng);
     let value = draft.object(kind);
-    let wanted = some(&value, draft.dice)?;
+    let wanted = some(&value, draft.rng)?;
     let at = draft.put(&file, value);
     draft.bystanders(&file, behind + usize::from(before == 0));
     draft.edit(&at, wanted);
     Some(draft.finish())
 }
 
-fn md_2(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn md_2(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let value = draft.object(Kind::ConfigMap);
-    let wanted = Tweak::DataAdd.apply(&value, draft.dice)?;
-    let is_impure = draft.dice.once_in(2);
+    let wanted = Tweak::DataAdd.apply(&value, draft.rng)?;
+    let is_impure = draft.rng.once_in(2);
     let gap = draft
-        .dice
+        .rng
         .one(&["", "# only a remark\n", "just: data\n", "- a list\n"]);
     let file = path("gap.yaml");
     if is_impure {
-        let style = Style::draw(draft.dice);
-        let written = write(value.as_object()?, style, 0, draft.dice);
+        let style = Style::draw(draft.rng);
+        let written = write(value.as_object()?, style, 0, draft.rng);
         let text = format!("{}---\n{gap}---\n{}", written.text, written.text);
         draft.file("gap.yaml", &text);
         draft.happens(&wanted);
@@ -73,27 +73,27 @@ fn md_2(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn md_3(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn md_3(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let file = path("bundle.yaml");
     draft.place(&[("v1/configmaps", "bundle.yaml")], None);
-    for _ in 0..2 + draft.dice.below(5) {
-        let kind = Kind::draw(draft.dice);
+    for _ in 0..2 + draft.rng.below(5) {
+        let kind = Kind::draw(draft.rng);
         let value = draft.object(kind);
         let at = draft.put(&file, value.clone());
-        match draft.dice.below(3) {
+        match draft.rng.below(3) {
             0 => {
                 draft.goes(&value);
                 draft.becomes(&at, Page::Removed(at.index, id_of(&value)));
             }
             1 => {
-                let wanted = some(&value, draft.dice)?;
+                let wanted = some(&value, draft.rng)?;
                 draft.edit(&at, wanted);
             }
             _ => {}
         }
     }
-    if draft.dice.once_in(2) {
+    if draft.rng.once_in(2) {
         // A file whose last document is open text takes no other, which MD-5 is about.
         draft.framing(&file).open = false;
         draft.framing(&file).closed = false;
@@ -104,16 +104,16 @@ fn md_3(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn md_4(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn md_4(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let new = draft.object(Kind::ConfigMap);
     let file = built_in(&new);
     let broken = draft.object(Kind::ConfigMap);
-    let sheet = twice(&broken, draft.dice);
+    let sheet = twice(&broken, draft.rng);
     let at = draft.put_sheet(&file, sheet);
-    let edited = draft.dice.once_in(2);
+    let edited = draft.rng.once_in(2);
     if edited {
-        let wanted = Tweak::DataAdd.apply(&broken, draft.dice)?;
+        let wanted = Tweak::DataAdd.apply(&broken, draft.rng)?;
         draft.happens(&wanted);
         draft.refuses(&broken, RefusalCode::WriteBoundaryRefused);
         draft.becomes(&at, Page::Kept(at.index));
@@ -123,13 +123,13 @@ fn md_4(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn md_5(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn md_5(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     draft.place(&[("v1/configmaps", "bundle.yaml")], None);
     let file = path("bundle.yaml");
-    let count = 1 + draft.dice.below(3);
+    let count = 1 + draft.rng.below(3);
     draft.bystanders(&file, count);
-    let news = 1 + draft.dice.below(3);
+    let news = 1 + draft.rng.below(3);
     let mut arrived = std::collections::BTreeMap::new();
     for _ in 0..news {
         let new = draft.object(Kind::ConfigMap);

@@ -9,7 +9,7 @@ use super::hand::{Quote, Style};
 use super::objects::{Kind, TEAM, sentence, word};
 use super::tweak::{Tweak, some};
 use crate::change::AWKWARD;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A19. ST-10, that nothing is left to do afterwards, is asked of every case of every row.
 pub fn rows() -> Vec<Row> {
@@ -53,23 +53,23 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-fn with(dice: &mut Dice, change: impl Fn(&mut Style)) -> Option<Style> {
-    let mut style = Style::draw(dice);
+fn with(rng: &mut Rng, change: impl Fn(&mut Style)) -> Option<Style> {
+    let mut style = Style::draw(rng);
     change(&mut style);
     Some(style)
 }
 
-fn st_1(dice: &mut Dice) -> Option<Case> {
-    let style = with(dice, |style| style.remarks = true);
-    styled(style, dice, |_, value, dice| some(value, dice))
+fn st_1(rng: &mut Rng) -> Option<Case> {
+    let style = with(rng, |style| style.comments = true);
+    styled(style, rng, |_, value, rng| some(value, rng))
 }
 
-fn st_2(dice: &mut Dice) -> Option<Case> {
-    let quote = dice.one(&[Quote::None, Quote::Single, Quote::Double]);
-    let style = with(dice, |style| style.quote = quote);
-    styled(style, dice, |kind, value, dice| {
+fn st_2(rng: &mut Rng) -> Option<Case> {
+    let quote = rng.one(&[Quote::None, Quote::Single, Quote::Double]);
+    let style = with(rng, |style| style.quote = quote);
+    styled(style, rng, |kind, value, rng| {
         let mut wanted = value.clone();
-        let text = dice.one(&AWKWARD);
+        let text = rng.one(&AWKWARD);
         match kind {
             Kind::ConfigMap => wanted["data"]["key-0"] = json!(text),
             Kind::Widget | Kind::Zone => wanted["spec"]["title"] = json!(text),
@@ -79,64 +79,64 @@ fn st_2(dice: &mut Dice) -> Option<Case> {
     })
 }
 
-fn st_3(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn st_3(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let mut value = draft.object(Kind::ConfigMap);
     let script = format!(
         "#!/bin/sh\n# no remark\necho {}\n\nexit 0\n",
-        word(draft.dice)
+        word(draft.rng)
     );
-    let config = format!("a: {}\nb:\n  - c", word(draft.dice));
+    let config = format!("a: {}\nb:\n  - c", word(draft.rng));
     value["data"]["script"] = json!(script);
     value["data"]["config"] = json!(config);
-    value["data"]["prose"] = json!(sentence(draft.dice));
+    value["data"]["prose"] = json!(sentence(draft.rng));
     let mut wanted = value.clone();
-    match draft.dice.below(3) {
+    match draft.rng.below(3) {
         0 => wanted["data"]["script"] = json!(script.replace("exit 0", "exit 1")),
-        1 => wanted["data"]["config"] = json!(format!("{config}\nmore: {}", word(draft.dice))),
-        _ => wanted = Tweak::DataAdd.apply(&value, draft.dice)?,
+        1 => wanted["data"]["config"] = json!(format!("{config}\nmore: {}", word(draft.rng))),
+        _ => wanted = Tweak::DataAdd.apply(&value, draft.rng)?,
     }
-    let style = with(draft.dice, |style| style.folded = true);
+    let style = with(draft.rng, |style| style.folded = true);
     let at = draft.put_sheet_anywhere(Sheet::styled(value, style));
     draft.edit(&at, wanted);
     Some(draft.finish())
 }
 
-fn st_4(dice: &mut Dice) -> Option<Case> {
-    let style = with(dice, |style| style.flow = false);
-    styled(style, dice, |kind, value, dice| match kind {
-        Kind::Widget | Kind::Zone if dice.once_in(2) => {
+fn st_4(rng: &mut Rng) -> Option<Case> {
+    let style = with(rng, |style| style.flow = false);
+    styled(style, rng, |kind, value, rng| match kind {
+        Kind::Widget | Kind::Zone if rng.once_in(2) => {
             let mut wanted = value.clone();
-            wanted["spec"]["added"] = json!([word(dice), word(dice)]);
+            wanted["spec"]["added"] = json!([word(rng), word(rng)]);
             Some(wanted)
         }
         _ => {
-            let tweak = dice.one(&[Tweak::ItemAdd, Tweak::ItemRemove, Tweak::VariableAdd]);
-            tweak.apply(value, dice)
+            let tweak = rng.one(&[Tweak::ItemAdd, Tweak::ItemRemove, Tweak::VariableAdd]);
+            tweak.apply(value, rng)
         }
     })
 }
 
-fn st_5(dice: &mut Dice) -> Option<Case> {
-    let style = with(dice, |style| style.blanks = true);
-    styled(style, dice, |_, value, dice| some(value, dice))
+fn st_5(rng: &mut Rng) -> Option<Case> {
+    let style = with(rng, |style| style.blanks = true);
+    styled(style, rng, |_, value, rng| some(value, rng))
 }
 
-fn st_6(dice: &mut Dice) -> Option<Case> {
-    let style = with(dice, |style| style.shuffled = true);
-    styled(style, dice, |_, value, dice| {
-        let tweak = dice.one(&[Tweak::DataAdd, Tweak::Label, Tweak::Annotate, Tweak::Field]);
-        tweak.apply(value, dice)
+fn st_6(rng: &mut Rng) -> Option<Case> {
+    let style = with(rng, |style| style.shuffled = true);
+    styled(style, rng, |_, value, rng| {
+        let tweak = rng.one(&[Tweak::DataAdd, Tweak::Label, Tweak::Annotate, Tweak::Field]);
+        tweak.apply(value, rng)
     })
 }
 
-fn st_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn st_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = draft.object(kind);
-    let wanted = some(&value, draft.dice)?;
+    let wanted = some(&value, draft.rng)?;
     let at = draft.put_anywhere(value);
-    let mut yes = || draft.dice.once_in(2);
+    let mut yes = || draft.rng.once_in(2);
     let framing = Framing {
         marked: yes(),
         headed: yes(),
@@ -151,14 +151,14 @@ fn st_7(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn st_8(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn st_8(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     for _ in 0..3 {
         draft.surroundings();
     }
-    let kind = Kind::draw(draft.dice);
+    let kind = Kind::draw(draft.rng);
     let value = draft.object(kind);
-    let wanted = some(&value, draft.dice)?;
+    let wanted = some(&value, draft.rng)?;
     let file = draft.path();
     draft.bystanders(&file, 1);
     let at = draft.put(&file, value);
@@ -167,19 +167,19 @@ fn st_8(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn st_9(dice: &mut Dice) -> Option<Case> {
-    let style = with(dice, |style| {
+fn st_9(rng: &mut Rng) -> Option<Case> {
+    let style = with(rng, |style| {
         style.flow = true;
-        style.remarks = false;
+        style.comments = false;
     });
-    if dice.once_in(2) {
-        return styled(style, dice, |_, value, dice| some(value, dice));
+    if rng.once_in(2) {
+        return styled(style, rng, |_, value, rng| some(value, rng));
     }
     // A whole document as JSON.
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = draft.object(kind);
-    let wanted = some(&value, draft.dice)?;
+    let wanted = some(&value, draft.rng)?;
     // Some characters end a line of YAML and not one of JSON.
     let text = serde_json::to_string_pretty(&value)
         .ok()
@@ -193,8 +193,8 @@ fn st_9(dice: &mut Dice) -> Option<Case> {
 }
 
 /// A document with anchors, aliases and a merge, and what it says.
-fn anchored(name: &str, dice: &mut Dice) -> Sheet {
-    let [image, level, extra, app, note] = [(); 5].map(|()| word(dice));
+fn anchored(name: &str, rng: &mut Rng) -> Sheet {
+    let [image, level, extra, app, note] = [(); 5].map(|()| word(rng));
     let text = format!(
         "apiVersion: example.com/v1alpha1
 kind: Widget
@@ -231,36 +231,33 @@ spec:
     }
 }
 
-fn change_anchored(
-    dice: &mut Dice,
-    change: fn(&mut Value, &mut Dice) -> Option<()>,
-) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn change_anchored(rng: &mut Rng, change: fn(&mut Value, &mut Rng) -> Option<()>) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let name = draft.name("anchored");
-    let sheet = anchored(&name, draft.dice);
+    let sheet = anchored(&name, draft.rng);
     let mut wanted = sheet.value.clone();
-    change(&mut wanted["spec"], draft.dice)?;
+    change(&mut wanted["spec"], draft.rng)?;
     let at = draft.put_sheet_anywhere(sheet);
     draft.edit(&at, wanted);
     Some(draft.finish())
 }
 
-fn st_11(dice: &mut Dice) -> Option<Case> {
-    change_anchored(dice, |spec, dice| {
-        match dice.below(4) {
-            0 => spec["one"]["extra"] = json!(word(dice)),
-            1 => spec["more"]["note"] = json!(word(dice)),
-            2 => spec["one"]["other"] = json!(word(dice)),
-            _ => spec["added"] = json!({"text": sentence(dice)}),
+fn st_11(rng: &mut Rng) -> Option<Case> {
+    change_anchored(rng, |spec, rng| {
+        match rng.below(4) {
+            0 => spec["one"]["extra"] = json!(word(rng)),
+            1 => spec["more"]["note"] = json!(word(rng)),
+            2 => spec["one"]["other"] = json!(word(rng)),
+            _ => spec["added"] = json!({"text": sentence(rng)}),
         }
         Some(())
     })
 }
 
-fn st_11_inside(dice: &mut Dice) -> Option<Case> {
-    change_anchored(dice, |spec, dice| {
-        let new = json!(word(dice));
-        match dice.below(6) {
+fn st_11_inside(rng: &mut Rng) -> Option<Case> {
+    change_anchored(rng, |spec, rng| {
+        let new = json!(word(rng));
+        match rng.below(6) {
             0 => {
                 for part in ["base", "one", "two"] {
                     spec[part]["image"] = new.clone();
@@ -276,11 +273,11 @@ fn st_11_inside(dice: &mut Dice) -> Option<Case> {
     })
 }
 
-fn st_12(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
+fn st_12(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
     let name = draft.name("tagged");
-    let long: Vec<String> = (0..30).map(|_| word(draft.dice)).collect();
-    let (long, short) = (long.join(" "), word(draft.dice));
+    let long: Vec<String> = (0..30).map(|_| word(draft.rng)).collect();
+    let (long, short) = (long.join(" "), word(draft.rng));
     let text = format!(
         "apiVersion: v1
 kind: ConfigMap
@@ -296,10 +293,10 @@ data:
         "data": {"count": "12", "long": long, "short": short},
     });
     let mut wanted = value.clone();
-    match draft.dice.below(3) {
-        0 => wanted["data"]["short"] = json!(word(draft.dice)),
-        1 => wanted["data"]["long"] = json!(format!("{long} {}", word(draft.dice))),
-        _ => wanted["metadata"]["labels"] = json!({"team": word(draft.dice)}),
+    match draft.rng.below(3) {
+        0 => wanted["data"]["short"] = json!(word(draft.rng)),
+        1 => wanted["data"]["long"] = json!(format!("{long} {}", word(draft.rng))),
+        _ => wanted["metadata"]["labels"] = json!({"team": word(draft.rng)}),
     }
     let at = draft.put_sheet(&path("tagged.yaml"), Sheet::written(value, text));
     draft.happens(&wanted);

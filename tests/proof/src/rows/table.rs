@@ -8,8 +8,8 @@ use anyhow::{Context, Result};
 use super::case::Case;
 use super::judge::{self, Looked, Question};
 use super::{Proof, Row};
-use crate::dice::Dice;
 use crate::oracle::Oracle;
+use crate::rng::Rng;
 
 /// How many cases of each row are drawn, and from what.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,9 +39,9 @@ struct Line {
 
 impl Effort {
     /// Returns the choices of one draw of a row; draws count from 1.
-    pub fn dice(self, rules: &str, draw: u64) -> Dice {
-        let base = Dice::of(rules.as_bytes()).number() ^ self.seed;
-        Dice::new(base.wrapping_add(draw << 32))
+    pub fn rng(self, rules: &str, draw: u64) -> Rng {
+        let base = Rng::of(rules.as_bytes()).number() ^ self.seed;
+        Rng::new(base.wrapping_add(draw << 32))
     }
 
     /// Reads the effort from the environment: `ROWS_SEED` and `ROWS_CASES`.
@@ -100,7 +100,7 @@ struct Asked {
 
 fn drawn(
     line: &mut Line,
-    draw: fn(&mut Dice) -> Option<Case>,
+    draw: fn(&mut Rng) -> Option<Case>,
     effort: Effort,
     oracle: &mut Oracle,
 ) -> Result<()> {
@@ -108,8 +108,8 @@ fn drawn(
     let mut number = 0;
     while asked.len() + line.wrong.len() < effort.cases {
         number += 1;
-        let mut dice = effort.dice(line.row.rules, number);
-        let Some(mut case) = draw(&mut dice) else {
+        let mut rng = effort.rng(line.row.rules, number);
+        let Some(mut case) = draw(&mut rng) else {
             anyhow::ensure!(number < 200_000, "{} draws no cases", line.row.rules);
             continue;
         };

@@ -9,7 +9,7 @@ use super::Row;
 use super::case::{Case, Draft, path};
 use super::objects::{Kind, TEAM, object, word};
 use super::placing::{key_of, newcomer};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A7 about templates.
 pub fn rows() -> Vec<Row> {
@@ -37,7 +37,7 @@ pub fn rows() -> Vec<Row> {
 }
 
 /// One part of a template, with what it renders for an object.
-fn part(value: &Value, kind: Kind, dice: &mut Dice) -> (String, String) {
+fn part(value: &Value, kind: Kind, rng: &mut Rng) -> (String, String) {
     let served = kind.served();
     let name = value["metadata"]["name"].as_str().unwrap_or_default();
     let team = value
@@ -45,7 +45,7 @@ fn part(value: &Value, kind: Kind, dice: &mut Dice) -> (String, String) {
         .and_then(Value::as_str);
     let namespaced = kind.is_namespaced();
     let of = |variable: &str, text: &str| (format!("{{{variable}}}"), text.to_owned());
-    match dice.below(11) {
+    match rng.below(11) {
         0 => of("name", name),
         1 => of("namespace", if namespaced { TEAM } else { "_cluster" }),
         2 => of(
@@ -63,28 +63,28 @@ fn part(value: &Value, kind: Kind, dice: &mut Dice) -> (String, String) {
     }
 }
 
-fn pl_7(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pl_7(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = newcomer(&mut draft, kind);
     let mut template = String::new();
     let mut rendered = String::new();
-    for segment in 0..2 + draft.dice.below(3) {
+    for segment in 0..2 + draft.rng.below(3) {
         if segment > 0 {
             template.push('/');
             rendered.push('/');
         }
-        for index in 0..1 + draft.dice.below(2) {
-            if index > 0 || draft.dice.once_in(4) {
+        for index in 0..1 + draft.rng.below(2) {
+            if index > 0 || draft.rng.once_in(4) {
                 template.push_str("x-");
                 rendered.push_str("x-");
             }
-            let (variable, text) = part(&value, kind, draft.dice);
+            let (variable, text) = part(&value, kind, draft.rng);
             template.push_str(&variable);
             rendered.push_str(&text);
         }
     }
-    let (end, rendered_end) = draft.dice.one(&[
+    let (end, rendered_end) = draft.rng.one(&[
         (".yaml", ".yaml"),
         (".yml", ".yml"),
         ("{sensitiveSuffix}", ".yaml"),
@@ -97,14 +97,14 @@ fn pl_7(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn pl_10(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let stem = word(draft.dice);
+fn pl_10(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let stem = word(draft.rng);
     let owned = |(name, file): (&str, &str)| (name.to_owned(), file.to_owned());
-    let (name, file) = match draft.dice.below(5) {
+    let (name, file) = match draft.rng.below(5) {
         0 => (format!("system:{stem}"), format!("system%3A{stem}")),
         1 => (format!("{stem}:a:b"), format!("{stem}%3Aa%3Ab")),
-        2 => owned(draft.dice.one(&[
+        2 => owned(draft.rng.one(&[
             ("nul", "%6Eul"),
             ("kustomization", "%6Bustomization"),
             ("lpt1.x", "%6Cpt1.x"),
@@ -112,7 +112,7 @@ fn pl_10(dice: &mut Dice) -> Option<Case> {
         3 => (format!("{stem}|*"), format!("{stem}%7C%2A")),
         _ => (format!("{stem}.v1"), format!("{stem}.v1")),
     };
-    let value = object(Kind::ClusterRole, &name, draft.dice);
+    let value = object(Kind::ClusterRole, &name, draft.rng);
     let value = draft.arrives(&value);
     let file = path(&format!(
         "_cluster/rbac.authorization.k8s.io/clusterroles/{file}.yaml"
@@ -121,9 +121,9 @@ fn pl_10(dice: &mut Dice) -> Option<Case> {
     Some(draft.finish())
 }
 
-fn pl_11(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn pl_11(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let value = newcomer(&mut draft, kind);
     let name = value["metadata"]["name"].as_str()?.to_owned();
     let team = value
@@ -135,7 +135,7 @@ fn pl_11(dice: &mut Dice) -> Option<Case> {
         "" => String::new(),
         text => format!("{text}/"),
     };
-    let (template, rendered) = match draft.dice.below(3) {
+    let (template, rendered) = match draft.rng.below(3) {
         0 => (
             "{group}/all/{name}.yaml",
             format!("{}all/{name}.yaml", slash(&group)),

@@ -7,7 +7,7 @@ use super::Row;
 use super::case::{Case, Draft};
 use super::objects::{Kind, word};
 use super::tweak::Tweak;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The rows of A18.
 pub fn rows() -> Vec<Row> {
@@ -26,23 +26,23 @@ pub fn rows() -> Vec<Row> {
 }
 
 /// Returns a token as somebody writes it.
-fn token(dice: &mut Dice) -> String {
-    let name = dice.one(&["DOMAIN", "cluster_name", "REPLICAS:=3", "x"]);
-    match dice.below(3) {
+fn token(rng: &mut Rng) -> String {
+    let name = rng.one(&["DOMAIN", "cluster_name", "REPLICAS:=3", "x"]);
+    match rng.below(3) {
         0 => format!("${{{name}}}"),
-        1 => format!("{}.${{{name}}}.example.com", word(dice)),
+        1 => format!("{}.${{{name}}}.example.com", word(rng)),
         _ => format!("${{{name}}}-${{OTHER}}"),
     }
 }
 
 /// Puts a text to a place of an object where some text stands.
-fn put(value: &mut Value, text: Value, dice: &mut Dice) -> Option<()> {
+fn put(value: &mut Value, text: Value, rng: &mut Rng) -> Option<()> {
     let at = match value["kind"].as_str()? {
         "ConfigMap" => "/data/key-0",
         "Deployment" => "/spec/template/spec/containers/0/env/0/value",
         "Service" => "/spec/selector/app",
         "Ingress" => "/spec/rules/0/host",
-        "Widget" | "Zone" if dice.once_in(2) => "/spec/items/1",
+        "Widget" | "Zone" if rng.once_in(2) => "/spec/items/1",
         "Widget" | "Zone" => "/spec/deep/er/value",
         "ServiceAccount" => "/imagePullSecrets/1/name",
         _ => return None,
@@ -51,41 +51,41 @@ fn put(value: &mut Value, text: Value, dice: &mut Dice) -> Option<()> {
     Some(())
 }
 
-fn rt_1(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn rt_1(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let clean = draft.object(kind);
     let mut held = clean.clone();
-    let text = token(draft.dice);
-    put(&mut held, json!(text), draft.dice)?;
+    let text = token(draft.rng);
+    put(&mut held, json!(text), draft.rng)?;
     let mut live = clean;
-    if draft.dice.once_in(3) {
-        live = Tweak::Annotate.apply(&live, draft.dice)?;
+    if draft.rng.once_in(3) {
+        live = Tweak::Annotate.apply(&live, draft.rng)?;
     }
     draft.put_anywhere(held);
     draft.happens(&live);
     draft.refuses(&live, RefusalCode::RenderDoesNotMatchLive);
     let other = draft.object(Kind::ConfigMap);
-    let wanted = Tweak::DataAdd.apply(&other, draft.dice)?;
+    let wanted = Tweak::DataAdd.apply(&other, draft.rng)?;
     let at = draft.put_anywhere(other);
     draft.edit(&at, wanted);
     Some(draft.finish())
 }
 
-fn rt_2(dice: &mut Dice) -> Option<Case> {
-    let mut draft = Draft::new(dice);
-    let kind = Kind::draw(draft.dice);
+fn rt_2(rng: &mut Rng) -> Option<Case> {
+    let mut draft = Draft::new(rng);
+    let kind = Kind::draw(draft.rng);
     let mut held = draft.object(kind);
-    let literal = draft.dice.once_in(2);
+    let literal = draft.rng.once_in(2);
     let text = if literal {
-        token(draft.dice)
+        token(draft.rng)
     } else {
-        format!("$(VAR)-{}-$HOME-${{", word(draft.dice))
+        format!("$(VAR)-{}-$HOME-${{", word(draft.rng))
     };
-    put(&mut held, json!(text), draft.dice)?;
-    let mut wanted = Tweak::Annotate.apply(&held, draft.dice)?;
+    put(&mut held, json!(text), draft.rng)?;
+    let mut wanted = Tweak::Annotate.apply(&held, draft.rng)?;
     if !literal {
-        put(&mut wanted, json!(word(draft.dice)), draft.dice)?;
+        put(&mut wanted, json!(word(draft.rng)), draft.rng)?;
     }
     let at = draft.put_anywhere(held);
     draft.file("notes.md", "The ${DOMAIN} is filled in.\n");

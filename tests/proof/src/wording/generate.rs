@@ -1,6 +1,6 @@
 //! Templates by chance: most of them make sense, and some are broken on purpose.
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// What templates are made of, for those that are put together without sense.
 pub const PIECES: [&str; 64] = [
@@ -92,137 +92,137 @@ enum Kind {
 }
 
 /// Makes the source of a template.
-pub fn source(dice: &mut Dice) -> String {
+pub fn source(rng: &mut Rng) -> String {
     let mut scope = Scope {
         dot: Kind::Commit,
         variables: Vec::new(),
         depth: 0,
     };
-    let mut source = nodes(dice, &mut scope);
-    for _ in 0..dice.below(12).saturating_sub(9) {
-        break_it(dice, &mut source);
+    let mut source = nodes(rng, &mut scope);
+    for _ in 0..rng.below(12).saturating_sub(9) {
+        break_it(rng, &mut source);
     }
     source
 }
 
 /// Puts something where it does not belong, or takes something out.
-fn break_it(dice: &mut Dice, source: &mut String) {
+fn break_it(rng: &mut Rng, source: &mut String) {
     let places: Vec<usize> = source.char_indices().map(|(at, _)| at).collect();
-    let Some(at) = dice.pick(&places).copied() else {
+    let Some(at) = rng.pick(&places).copied() else {
         return;
     };
-    if dice.once_in(2) {
-        source.insert_str(at, dice.one(&PIECES));
+    if rng.once_in(2) {
+        source.insert_str(at, rng.one(&PIECES));
     } else {
         source.remove(at);
     }
 }
 
-fn nodes(dice: &mut Dice, scope: &mut Scope) -> String {
+fn nodes(rng: &mut Rng, scope: &mut Scope) -> String {
     let known = scope.variables.len();
     let mut text = String::new();
-    for _ in 0..1 + dice.below(3) {
-        text.push_str(&node(dice, scope));
+    for _ in 0..1 + rng.below(3) {
+        text.push_str(&node(rng, scope));
     }
     scope.variables.truncate(known);
     text
 }
 
-fn node(dice: &mut Dice, scope: &mut Scope) -> String {
-    let choice = dice.below(if scope.depth < 3 { 10 } else { 5 });
+fn node(rng: &mut Rng, scope: &mut Scope) -> String {
+    let choice = rng.below(if scope.depth < 3 { 10 } else { 5 });
     match choice {
-        0 => dice
+        0 => rng
             .one(&["chore: ", " x ", "\n\n", "- ", "{ }", "é ", "  ", "}}"])
             .to_owned(),
         1..=3 => {
-            let kind = kind(dice);
-            let value = value(dice, scope, kind);
-            action(dice, &value)
+            let kind = kind(rng);
+            let value = value(rng, scope, kind);
+            action(rng, &value)
         }
-        4 => variable(dice, scope),
-        5 => comment(dice),
-        6 | 7 => condition(dice, scope),
-        _ => range(dice, scope),
+        4 => variable(rng, scope),
+        5 => comment(rng),
+        6 | 7 => condition(rng, scope),
+        _ => range(rng, scope),
     }
 }
 
 /// Puts braces around the inside of an action.
-fn action(dice: &mut Dice, inside: &str) -> String {
-    let open = dice.one(&["{{", "{{", "{{ ", "{{- ", "{{-\n"]);
-    let close = dice.one(&["}}", "}}", " }}", " -}}", "\n-}}"]);
+fn action(rng: &mut Rng, inside: &str) -> String {
+    let open = rng.one(&["{{", "{{", "{{ ", "{{- ", "{{-\n"]);
+    let close = rng.one(&["}}", "}}", " }}", " -}}", "\n-}}"]);
     format!("{open}{inside}{close}")
 }
 
-fn comment(dice: &mut Dice) -> String {
-    if dice.once_in(40) {
-        return dice.one(&["{{ /* a */}}", "{{/* a */ }}"]).to_owned();
+fn comment(rng: &mut Rng) -> String {
+    if rng.once_in(40) {
+        return rng.one(&["{{ /* a */}}", "{{/* a */ }}"]).to_owned();
     }
-    dice.one(&["{{/* a }} */}}", "{{- /* a */ -}}", "{{/**/ -}}"])
+    rng.one(&["{{/* a }} */}}", "{{- /* a */ -}}", "{{/**/ -}}"])
         .to_owned()
 }
 
-fn variable(dice: &mut Dice, scope: &mut Scope) -> String {
-    let kind = kind(dice);
-    let value = value(dice, scope, kind);
-    let name = dice.one(&["$a", "$b", "$c1"]).to_owned();
+fn variable(rng: &mut Rng, scope: &mut Scope) -> String {
+    let kind = kind(rng);
+    let value = value(rng, scope, kind);
+    let name = rng.one(&["$a", "$b", "$c1"]).to_owned();
     let known = scope.variables.iter().any(|(known, _)| *known == name);
-    if known && dice.once_in(2) {
+    if known && rng.once_in(2) {
         scope.variables.retain(|(known, _)| *known != name);
         scope.variables.push((name.clone(), kind));
-        return action(dice, &format!("{name} = {value}"));
+        return action(rng, &format!("{name} = {value}"));
     }
     scope.variables.push((name.clone(), kind));
-    action(dice, &format!("{name} := {value}"))
+    action(rng, &format!("{name} := {value}"))
 }
 
-fn condition(dice: &mut Dice, scope: &mut Scope) -> String {
+fn condition(rng: &mut Rng, scope: &mut Scope) -> String {
     let known = scope.variables.len();
     let before = scope.clone();
-    let what = kind(dice);
-    let mut condition = value(dice, scope, what);
-    if dice.once_in(4) {
+    let what = kind(rng);
+    let mut condition = value(rng, scope, what);
+    if rng.once_in(4) {
         condition = format!("$v := {condition}");
         scope.variables.push(("$v".to_owned(), what));
     }
     scope.depth += 1;
-    let is_with = dice.once_in(2);
+    let is_with = rng.once_in(2);
     let keyword = if is_with { "with" } else { "if" };
-    let mut text = action(dice, &format!("{keyword} {condition}"));
+    let mut text = action(rng, &format!("{keyword} {condition}"));
     if is_with {
         scope.dot = what;
     }
-    text.push_str(&nodes(dice, scope));
+    text.push_str(&nodes(rng, scope));
     scope.dot = before.dot;
-    match dice.below(4) {
+    match rng.below(4) {
         0 | 1 => {
-            text.push_str(&action(dice, "else"));
-            text.push_str(&nodes(dice, scope));
+            text.push_str(&action(rng, "else"));
+            text.push_str(&nodes(rng, scope));
         }
         2 => {
-            let other = value(dice, scope, Kind::Truth);
-            text.push_str(&action(dice, &format!("else {keyword} {other}")));
+            let other = value(rng, scope, Kind::Truth);
+            text.push_str(&action(rng, &format!("else {keyword} {other}")));
             if is_with {
                 scope.dot = Kind::Truth;
             }
-            text.push_str(&nodes(dice, scope));
+            text.push_str(&nodes(rng, scope));
             scope.dot = before.dot;
         }
         _ => {}
     }
     scope.depth -= 1;
     scope.variables.truncate(known);
-    text + &action(dice, "end")
+    text + &action(rng, "end")
 }
 
-fn range(dice: &mut Dice, scope: &mut Scope) -> String {
+fn range(rng: &mut Rng, scope: &mut Scope) -> String {
     let known = scope.variables.len();
     let dot = scope.dot;
-    let (over, item, key) = match dice.below(4) {
-        0 => (value(dice, scope, Kind::Map), Kind::Text, Kind::Text),
-        1 => (value(dice, scope, Kind::List), Kind::Text, Kind::Number),
+    let (over, item, key) = match rng.below(4) {
+        0 => (value(rng, scope, Kind::Map), Kind::Text, Kind::Text),
+        1 => (value(rng, scope, Kind::List), Kind::Text, Kind::Number),
         _ => ("$.Resources".to_owned(), Kind::Resource, Kind::Number),
     };
-    let head = match dice.below(3) {
+    let head = match rng.below(3) {
         0 => format!("range {over}"),
         1 => {
             scope.variables.push(("$e".to_owned(), item));
@@ -236,19 +236,19 @@ fn range(dice: &mut Dice, scope: &mut Scope) -> String {
     };
     scope.depth += 1;
     scope.dot = item;
-    let mut text = action(dice, &head) + &nodes(dice, scope);
+    let mut text = action(rng, &head) + &nodes(rng, scope);
     scope.dot = dot;
     scope.variables.truncate(known);
-    if dice.once_in(3) {
-        text.push_str(&action(dice, "else"));
-        text.push_str(&nodes(dice, scope));
+    if rng.once_in(3) {
+        text.push_str(&action(rng, "else"));
+        text.push_str(&nodes(rng, scope));
     }
     scope.depth -= 1;
-    text + &action(dice, "end")
+    text + &action(rng, "end")
 }
 
-fn kind(dice: &mut Dice) -> Kind {
-    dice.one(&[
+fn kind(rng: &mut Rng) -> Kind {
+    rng.one(&[
         Kind::Text,
         Kind::Text,
         Kind::Number,
@@ -259,8 +259,8 @@ fn kind(dice: &mut Dice) -> Kind {
 }
 
 /// Makes an operand: what can stand as an argument.
-fn operand(dice: &mut Dice, scope: &Scope, kind: Kind) -> String {
-    let value = value(dice, scope, kind);
+fn operand(rng: &mut Rng, scope: &Scope, kind: Kind) -> String {
+    let value = value(rng, scope, kind);
     if value.contains([' ', '|']) && !value.starts_with(['"', '`']) {
         format!("({value})")
     } else {
@@ -269,34 +269,34 @@ fn operand(dice: &mut Dice, scope: &Scope, kind: Kind) -> String {
 }
 
 /// Makes a pipeline of about the wanted kind.
-fn value(dice: &mut Dice, scope: &Scope, wanted: Kind) -> String {
-    let wanted = if dice.once_in(80) { kind(dice) } else { wanted };
+fn value(rng: &mut Rng, scope: &Scope, wanted: Kind) -> String {
+    let wanted = if rng.once_in(80) { kind(rng) } else { wanted };
     let mut deeper = scope.clone();
     deeper.depth += 1;
     if scope.depth > 4 {
-        return leaf(dice, scope, wanted);
+        return leaf(rng, scope, wanted);
     }
     let scope = &deeper;
     match wanted {
-        Kind::Text | Kind::Commit | Kind::Resource => text(dice, scope),
-        Kind::Number => match dice.below(4) {
-            0 => format!("len {}", operand(dice, scope, Kind::List)),
-            1 => format!("{} | len", operand(dice, scope, Kind::Text)),
-            2 => format!("index {} \"CREATE\"", operand(dice, scope, Kind::Map)),
-            _ => leaf(dice, scope, wanted),
+        Kind::Text | Kind::Commit | Kind::Resource => text(rng, scope),
+        Kind::Number => match rng.below(4) {
+            0 => format!("len {}", operand(rng, scope, Kind::List)),
+            1 => format!("{} | len", operand(rng, scope, Kind::Text)),
+            2 => format!("index {} \"CREATE\"", operand(rng, scope, Kind::Map)),
+            _ => leaf(rng, scope, wanted),
         },
         Kind::Truth => {
             let (a, b, c, d) = (
-                operand(dice, scope, Kind::Number),
-                operand(dice, scope, Kind::Number),
-                operand(dice, scope, Kind::Text),
-                operand(dice, scope, Kind::Text),
+                operand(rng, scope, Kind::Number),
+                operand(rng, scope, Kind::Number),
+                operand(rng, scope, Kind::Text),
+                operand(rng, scope, Kind::Text),
             );
             let (p, q) = (
-                operand(dice, scope, Kind::Truth),
-                operand(dice, scope, Kind::List),
+                operand(rng, scope, Kind::Truth),
+                operand(rng, scope, Kind::List),
             );
-            match dice.below(8) {
+            match rng.below(8) {
                 0 => format!("eq {a} {b}"),
                 1 => format!("ne {c} {d}"),
                 2 => format!("lt {a} {b}"),
@@ -307,23 +307,23 @@ fn value(dice: &mut Dice, scope: &Scope, wanted: Kind) -> String {
                 _ => format!("gt {c} {d} | or false"),
             }
         }
-        Kind::List => match dice.below(3) {
+        Kind::List => match rng.below(3) {
             0 => {
-                let list = operand(dice, scope, Kind::List);
-                format!("slice {list} {}", dice.below(10) / 8)
+                let list = operand(rng, scope, Kind::List);
+                format!("slice {list} {}", rng.below(10) / 8)
             }
             1 => "$.LabelValues \"team\"".to_owned(),
-            _ => leaf(dice, scope, wanted),
+            _ => leaf(rng, scope, wanted),
         },
-        Kind::Map => leaf(dice, scope, wanted),
+        Kind::Map => leaf(rng, scope, wanted),
     }
 }
 
-fn text(dice: &mut Dice, scope: &Scope) -> String {
-    match dice.below(9) {
+fn text(rng: &mut Rng, scope: &Scope) -> String {
+    match rng.below(9) {
         0 => format!(
             "printf {} {}",
-            dice.one(&[
+            rng.one(&[
                 "\"%s\"",
                 "\"[%-6s]\"",
                 "\"%8s|\"",
@@ -332,11 +332,11 @@ fn text(dice: &mut Dice, scope: &Scope) -> String {
                 "\"%v%%\"",
                 "\"%x\""
             ]),
-            operand(dice, scope, Kind::Text)
+            operand(rng, scope, Kind::Text)
         ),
         1 => format!(
             "printf {} {} {}",
-            dice.one(&[
+            rng.one(&[
                 "\"%d %s\"",
                 "\"%03d-%v\"",
                 "\"%+d%s\"",
@@ -344,24 +344,24 @@ fn text(dice: &mut Dice, scope: &Scope) -> String {
                 "\"%5v %s\"",
                 "`%s %d`"
             ]),
-            operand(dice, scope, Kind::Number),
-            operand(dice, scope, Kind::Text)
+            operand(rng, scope, Kind::Number),
+            operand(rng, scope, Kind::Text)
         ),
         2 => {
-            let kinds = [kind(dice), kind(dice)];
-            let [one, other] = kinds.map(|kind| operand(dice, scope, kind));
-            format!("{} {one} {other}", dice.one(&["print", "println"]))
+            let kinds = [kind(rng), kind(rng)];
+            let [one, other] = kinds.map(|kind| operand(rng, scope, kind));
+            format!("{} {one} {other}", rng.one(&["print", "println"]))
         }
         3 => format!(
             "slice {} {}",
-            operand(dice, scope, Kind::Text),
-            dice.one(&["0", "0 0", "0 1", "1"])
+            operand(rng, scope, Kind::Text),
+            rng.one(&["0", "0 0", "0 1", "1"])
         ),
         4 => "$.LabelValue \"team\"".to_owned(),
-        5 => format!("index {} \"team\"", operand(dice, scope, Kind::Map)),
+        5 => format!("index {} \"team\"", operand(rng, scope, Kind::Map)),
         6 => format!(
             "(index $.Resources 0).{}",
-            dice.one(&[
+            rng.one(&[
                 "Name",
                 "Name",
                 "Namespace",
@@ -374,26 +374,26 @@ fn text(dice: &mut Dice, scope: &Scope) -> String {
         ),
         7 => format!(
             "\"team\" | $.LabelValue | print {}",
-            operand(dice, scope, Kind::Number)
+            operand(rng, scope, Kind::Number)
         ),
-        _ => leaf(dice, scope, Kind::Text),
+        _ => leaf(rng, scope, Kind::Text),
     }
 }
 
-fn leaf(dice: &mut Dice, scope: &Scope, wanted: Kind) -> String {
+fn leaf(rng: &mut Rng, scope: &Scope, wanted: Kind) -> String {
     let known: Vec<&(String, Kind)> = scope
         .variables
         .iter()
         .filter(|(_, kind)| *kind == wanted)
         .collect();
-    if let Some((name, _)) = dice.pick(&known).filter(|_| dice.clone().once_in(2)) {
+    if let Some((name, _)) = rng.pick(&known).filter(|_| rng.clone().once_in(2)) {
         return name.clone();
     }
-    if scope.dot == wanted && dice.once_in(3) {
+    if scope.dot == wanted && rng.once_in(3) {
         return ".".to_owned();
     }
     let root = if scope.dot == Kind::Commit {
-        dice.one(&["", "$"])
+        rng.one(&["", "$"])
     } else {
         "$"
     };
@@ -405,9 +405,9 @@ fn leaf(dice: &mut Dice, scope: &Scope, wanted: Kind) -> String {
         .next_back()
         .or((scope.dot == Kind::Resource).then_some(""));
     match (wanted, resource) {
-        (Kind::Text, Some(resource)) if dice.once_in(2) => format!(
+        (Kind::Text, Some(resource)) if rng.once_in(2) => format!(
             "{resource}.{}",
-            dice.one(&[
+            rng.one(&[
                 "Name",
                 "Namespace",
                 "Operation",
@@ -416,9 +416,9 @@ fn leaf(dice: &mut Dice, scope: &Scope, wanted: Kind) -> String {
                 "Group"
             ])
         ),
-        (Kind::Number, Some(resource)) if dice.once_in(2) => format!("{resource}.Generation"),
-        (Kind::Map, Some(resource)) if dice.once_in(2) => format!("{resource}.Labels"),
-        (Kind::Text | Kind::Commit | Kind::Resource, _) => dice
+        (Kind::Number, Some(resource)) if rng.once_in(2) => format!("{resource}.Generation"),
+        (Kind::Map, Some(resource)) if rng.once_in(2) => format!("{resource}.Labels"),
+        (Kind::Text | Kind::Commit | Kind::Resource, _) => rng
             .one(&[
                 &format!("{root}.Author"),
                 &format!("{root}.GitTarget"),
@@ -429,10 +429,10 @@ fn leaf(dice: &mut Dice, scope: &Scope, wanted: Kind) -> String {
                 "\"\"",
             ])
             .to_owned(),
-        (Kind::Number, _) => dice
+        (Kind::Number, _) => rng
             .one(&[&format!("{root}.Count"), "0", "1", "2", "-3", "12"])
             .to_owned(),
-        (Kind::Truth, _) => dice.one(&["true", "false"]).to_owned(),
+        (Kind::Truth, _) => rng.one(&["true", "false"]).to_owned(),
         (Kind::List, _) => format!("{root}.Resources"),
         (Kind::Map, _) => format!("{root}.Operations"),
     }

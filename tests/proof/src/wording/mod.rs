@@ -9,7 +9,7 @@ pub mod oracle;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use branch::message_text::{LiveCommit, Message, Sources, Wording};
+use branch::commit_message::{LiveCommit, Message, MessageTemplates, Sources};
 use model::sanitize::sanitize;
 use model::{
     Author, Change, Collection, Delivery, Identity, LiveObject, Namespace, ObjectName, Operation,
@@ -18,7 +18,7 @@ use model::{
 use serde::Serialize;
 use serde_json::json;
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 pub use generate::{PIECES, source};
 
 /// A commit that can be worded.
@@ -26,13 +26,13 @@ pub use generate::{PIECES, source};
 pub struct Commit {
     author: Author,
     deliveries: Vec<Delivery>,
-    told: Told,
+    told: ShownValue,
 }
 
 /// The commit as Go is told of it.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Told {
+struct ShownValue {
     author: String,
     git_target: String,
     count: usize,
@@ -68,7 +68,7 @@ impl Commit {
             live: Some(template.to_owned()),
             ..Sources::default()
         };
-        let wording = Wording::try_from(sources).map_err(|error| error.to_string())?;
+        let wording = MessageTemplates::try_from(sources).map_err(|error| error.to_string())?;
         let Message { text, fell_back } = wording.live(LiveCommit {
             author: &self.author,
             target: &target().name,
@@ -91,10 +91,10 @@ fn name(text: &str) -> ObjectName {
 }
 
 /// Makes a commit of a few objects.
-pub fn commit(dice: &mut Dice) -> Commit {
-    let username = dice.one(&["alice", "system:serviceaccount:ci:bot", "Zoë \"Z\" <z>", ""]);
+pub fn commit(rng: &mut Rng) -> Commit {
+    let username = rng.one(&["alice", "system:serviceaccount:ci:bot", "Zoë \"Z\" <z>", ""]);
     let author = if username.is_empty() {
-        dice.one(&[&Author::Operator, &Author::Unresolved]).clone()
+        rng.one(&[&Author::Operator, &Author::Unresolved]).clone()
     } else {
         Author::Actor(Identity {
             username: username.to_owned(),
@@ -102,17 +102,17 @@ pub fn commit(dice: &mut Dice) -> Commit {
             email: None,
         })
     };
-    let mut told = Told {
+    let mut told = ShownValue {
         author: username.to_owned(),
         git_target: "shop".to_owned(),
-        count: 1 + dice.below(4),
+        count: 1 + rng.below(4),
         operations: BTreeMap::new(),
         resources: Vec::new(),
         request_message: String::new(),
     };
     let mut deliveries = Vec::new();
     for index in 0..told.count {
-        let (delivery, resource) = change(dice, index, &author);
+        let (delivery, resource) = change(rng, index, &author);
         *told
             .operations
             .entry(resource.operation.clone())
@@ -127,8 +127,8 @@ pub fn commit(dice: &mut Dice) -> Commit {
     }
 }
 
-fn change(dice: &mut Dice, index: usize, author: &Author) -> (Delivery, Resource) {
-    let (group, resource, kind, namespaced) = dice.one(&[
+fn change(rng: &mut Rng, index: usize, author: &Author) -> (Delivery, Resource) {
+    let (group, resource, kind, namespaced) = rng.one(&[
         ("apps", "deployments", "Deployment", true),
         ("", "configmaps", "ConfigMap", true),
         (
@@ -145,9 +145,9 @@ fn change(dice: &mut Dice, index: usize, author: &Author) -> (Delivery, Resource
         namespaced,
         sensitive: false,
     });
-    let operation = dice.one(&[Operation::Create, Operation::Update, Operation::Delete]);
-    let labels = labels(dice);
-    let generation = i64::try_from(dice.below(3)).unwrap_or_default();
+    let operation = rng.one(&[Operation::Create, Operation::Update, Operation::Delete]);
+    let labels = labels(rng);
+    let generation = i64::try_from(rng.below(3)).unwrap_or_default();
     let own = format!("one-{index}");
     let (change, kept) = match operation {
         Operation::Delete => {
@@ -214,11 +214,11 @@ fn change(dice: &mut Dice, index: usize, author: &Author) -> (Delivery, Resource
     (delivery, told)
 }
 
-fn labels(dice: &mut Dice) -> BTreeMap<String, String> {
+fn labels(rng: &mut Rng) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
     for key in ["team", "app.kubernetes.io/name"] {
-        if !dice.once_in(3) {
-            labels.insert(key.to_owned(), dice.one(&["red", "blue", ""]).to_owned());
+        if !rng.once_in(3) {
+            labels.insert(key.to_owned(), rng.one(&["red", "blue", ""]).to_owned());
         }
     }
     labels

@@ -6,9 +6,9 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::slice;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use std::{env, slice};
 
 use anyhow::{Context, Result, bail};
 
@@ -398,15 +398,7 @@ pub(super) fn ssh_command(key: &SshKey, known_hosts: &str, path: &Path) -> Resul
 
 /// Finds `sshd`, which is in no person's `PATH` on many machines.
 pub fn find_sshd() -> Result<PathBuf> {
-    let mut folders: Vec<PathBuf> = env::var_os("PATH")
-        .iter()
-        .flat_map(env::split_paths)
-        .collect();
-    folders.extend(["/usr/sbin", "/usr/local/sbin", "/sbin"].map(PathBuf::from));
-    folders
-        .into_iter()
-        .map(|folder| folder.join("sshd"))
-        .find(|path| path.is_file())
+    toolchain::machine::find("sshd")
         .context("sshd is not installed: install the package openssh-server")
 }
 

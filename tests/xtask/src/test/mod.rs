@@ -1,34 +1,42 @@
-//! `cargo xtask test`: everything that has to hold, from a bare machine to one line of totals.
+//! `cargo xtask test`: every check and test, from a bare machine to one line of totals.
 //!
-//! `set_up` installs what tests need, `tally` reads what the test programs print, `long` has what does
-//! not fit into an ordinary run, and this file has the stages in their order.
+//! `runner` builds and runs the test binaries with a time limit for each test, `suites` lists what is too slow for
+//! the default run, and `tally` adds up the results.
 
-mod long;
-mod set_up;
+mod runner;
+mod suites;
 mod tally;
 
-use std::io::{BufRead, BufReader};
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use clap::Args;
-use testkit::{Tool, Tools};
+use toolchain::repository::{cargo, root};
+use toolchain::{Tool, machine};
 
+use self::runner::{Run, TestBinary};
+use self::suites::Suite;
 use self::tally::Tally;
-use crate::generate;
-use crate::repository::cargo;
+use crate::build::{self, cargo_succeeds, succeeds};
 
-/// How much the stages that only compute give way to the others, as `nice` counts.
-const NICENESS: i32 = 10;
+/// The packages whose tests run the whole product and therefore mostly wait.
+const END_TO_END: [&str; 2] = ["e2e", "tasks"];
+/// How many tests of one binary run at the same time. More than there are cores, because most of them wait.
+const END_TO_END_THREADS: usize = 6;
+const OTHER_THREADS: usize = 4;
+/// How long one test of the default run may take before it fails.
+const TIME_LIMIT: Duration = Duration::from_mins(15);
 
 /// Run every check and every test, with all set-up.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Run also what takes long: a Git host as people run it, more cases of each property, ten minutes of noise,
-    /// more kills, ten minutes of steady use, and the check of licences.
-    #[arg(long)]
+    /// Run only this slow suite; may be repeated.
+    #[arg(long, value_name = "NAME", value_parser = suites::parser(), conflicts_with_all = ["long", "filter"])]
+    suite: Vec<&'static Suite>,
+    /// Run the default tests and then every slow suite.
+    #[arg(long, conflicts_with = "filter")]
     long: bool,
     /// Run only the tests whose names contain this, and none of the other checks.
     filter: Option<String>,
@@ -36,8 +44,21 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     let mut report = Report::default();
-    run_stages(arguments, &mut report);
-    report.print();
+    let mut binaries = Vec::new();
+    let built = report.stage("build", |_| {
+        binaries = set_up_and_build()?;
+        Ok(())
+    });
+    if built {
+        if arguments.suite.is_empty() {
+            default_run(&binaries, arguments.filter.as_deref(), &mut report);
+        }
+        let all = suites::ALL.iter().filter(|_| arguments.long);
+        for suite in all.chain(arguments.suite.iter().copied()) {
+            report.stage(suite.name, |tally| suite.run(&binaries, tally));
+        }
+    }
+    report.print(arguments.long || !arguments.suite.is_empty());
     Ok(if report.tally.failed == 0 {
         ExitCode::SUCCESS
     } else {
@@ -45,149 +66,98 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     })
 }
 
-/// Runs the stages; one that others cannot do without ends the run when it fails.
-fn run_stages(arguments: &Arguments, report: &mut Report) {
-    if !report.stage("set-up", |_| set_up::openssh_server()) {
-        return;
-    }
-    if !report.stage("build", |_| build(arguments)) {
-        return;
-    }
-    if arguments.filter.is_none() {
-        report.stage("format", |_| {
-            succeed(cargo().args(["fmt", "--all", "--check"]))
-        });
-        report.stage("clippy", |_| succeed(&mut clippy()));
-    }
-    if !arguments.long || arguments.filter.is_some() {
-        return ordinary_stages(arguments, report);
-    }
-    // Tests of the running product mostly wait, so what only computes takes the time that they leave.
+fn set_up_and_build() -> Result<Vec<TestBinary>> {
+    machine::install("sshd", "openssh-server")?;
+    machine::install("redis-server", "redis-server")?;
+    let mut tools = Tool::ALL.to_vec();
+    // The suite that needs it builds it.
+    tools.retain(|tool| *tool != Tool::Gitea);
+    build::with_tools(&tools, runner::build)
+}
+
+/// Runs the end-to-end tests, and in the time that they spend waiting all other tests and the linters.
+fn default_run(binaries: &[TestBinary], filter: Option<&str>, report: &mut Report) {
+    let run_all = |end_to_end: bool, threads: usize, tally: &mut Tally| {
+        let run = Run {
+            arguments: filter.map(str::to_owned).into_iter().collect(),
+            environment: Vec::new(),
+            threads,
+            time_limit: TIME_LIMIT,
+            streams: false,
+        };
+        let chosen = |binary: &&TestBinary| END_TO_END.contains(&&*binary.package) == end_to_end;
+        let mut binaries = binaries.iter().filter(chosen);
+        binaries.try_for_each(|binary| binary.run(&run, tally))
+    };
     thread::scope(|scope| {
-        let computing = scope.spawn(computing_stages);
-        ordinary_stages(arguments, report);
-        waiting_stages(report);
-        match computing.join() {
-            Ok(computed) => report.add(computed),
+        let end_to_end = scope.spawn(|| {
+            let mut report = Report::default();
+            report.stage("end to end", |tally| {
+                run_all(true, END_TO_END_THREADS, tally)
+            });
+            report
+        });
+        report.stage("tests", |tally| run_all(false, OTHER_THREADS, tally));
+        if filter.is_none() {
+            checks(binaries, report);
+        }
+        match end_to_end.join() {
+            Ok(ended) => report.add(ended),
             Err(panic) => std::panic::resume_unwind(panic),
         }
     });
 }
 
-fn ordinary_stages(arguments: &Arguments, report: &mut Report) {
-    report.stage("tests", |tally| run_tests(arguments, tally));
-    if arguments.filter.is_none() {
-        report.stage("docs", |_| succeed(&mut docs()));
-        report.stage("generated", |_| match generate::check()? {
-            true => Ok(()),
-            false => Err(anyhow!(
-                "run `cargo xtask generate` and look at what it changes"
-            )),
-        });
-    }
+fn checks(binaries: &[TestBinary], report: &mut Report) {
+    report.stage("format", |_| {
+        cargo_succeeds(&["fmt", "--all", "--check"])?;
+        go_checks()
+    });
+    report.stage("clippy", |_| {
+        let all = ["clippy", "--workspace", "--all-targets"];
+        succeeds(cargo().args(all).args(["--", "-D", "warnings"]))
+    });
+    report.stage("docs", |_| {
+        cargo_succeeds(&["test", "--workspace", "--doc", "--quiet"])?;
+        succeeds(
+            cargo()
+                .args([
+                    "doc",
+                    "--workspace",
+                    "--no-deps",
+                    "--document-private-items",
+                ])
+                .env("RUSTDOCFLAGS", "-D warnings"),
+        )
+    });
+    report.stage("generated", |_| {
+        let tasks = std::env::current_exe()?.with_file_name("tasks");
+        succeeds(Command::new(tasks).args(["generate", "--check"]))
+            .context("run `cargo xtask generate` and review what it changes")
+    });
+    report.stage("ignored", |_| suites::check_ignored_tests(binaries));
 }
 
-fn waiting_stages(report: &mut Report) {
-    report.stage("kills", long::kills);
-    report.stage("wire", long::wire);
-    report.stage("contention", long::contention);
-    report.stage("fleet", long::fleet);
-    report.stage("journal", long::journal);
-    report.stage("soak", long::soak);
-}
-
-fn computing_stages() -> Report {
-    // On Linux this holds for the one thread and for what it starts.
-    if let Err(error) = rustix::process::nice(NICENESS) {
-        eprintln!("warning: the long stages run at the usual priority: {error}");
-    }
-    let mut report = Report::default();
-    report.stage("twins", long::twins);
-    report.stage("properties", long::properties);
-    report.stage("rows", long::rows);
-    report.stage("kustomize", long::kustomize);
-    report.stage("fuzz", long::fuzz);
-    report.stage("licences", |_| long::licences());
-    report
-}
-
-/// Builds the Rust and the Go programs side by side: the linker and the network leave room.
-fn build(arguments: &Arguments) -> Result<()> {
-    let mut wanted = Tool::ALL.to_vec();
-    // Only tests that an ordinary run leaves out start it.
-    wanted.retain(|tool| *tool != Tool::Gitea || arguments.long);
-    let tools = thread::spawn(move || Tools::ensure(&wanted).map(drop));
-    let workspace = succeed(cargo().args(["build", "--workspace", "--all-targets"]));
-    let tools = tools
-        .join()
-        .map_err(|_| anyhow!("the build of the control plane panicked"))?;
-    workspace.and(tools)
-}
-
-fn clippy() -> Command {
-    let mut command = cargo();
-    command.args([
-        "clippy",
-        "--workspace",
-        "--all-targets",
-        "--",
-        "--deny",
-        "warnings",
-    ]);
-    command
-}
-
-fn docs() -> Command {
-    let mut command = cargo();
-    command
-        .args(["doc", "--workspace", "--no-deps"])
-        .arg("--document-private-items")
-        .env("RUSTDOCFLAGS", "-D warnings");
-    command
-}
-
-/// Runs the tests of the workspace.
-fn run_tests(arguments: &Arguments, tally: &mut Tally) -> Result<()> {
-    let mut command = cargo();
-    command.args(["test", "--workspace", "--no-fail-fast"]);
-    command.args(&arguments.filter);
-    if arguments.long {
-        command.args(["--", "--include-ignored"]);
-    }
-    count(&mut command, tally)
-}
-
-/// Runs a test command, shows what it prints, and counts its results.
-fn count(command: &mut Command, tally: &mut Tally) -> Result<()> {
-    let mut child = command
-        .stdout(Stdio::piped())
-        .spawn()
-        .context("cannot run cargo test")?;
-    let output = child.stdout.take().context("cargo test has no output")?;
-    let failed_before = tally.failed;
-    for line in BufReader::new(output).split(b'\n') {
-        let line = line.context("cannot read what cargo test prints")?;
-        let line = String::from_utf8_lossy(&line);
-        println!("{line}");
-        tally.read(&line);
-    }
-    let status = child.wait().context("cannot wait for cargo test")?;
-    // A program that could not be built, or died, has printed no result to count.
-    if !status.success() && tally.failed == failed_before {
-        return Err(anyhow!(
-            "cargo test ended with {status}, and no test says that it failed"
-        ));
+/// Runs gofmt and `go vet` on the Go programs that are our own.
+fn go_checks() -> Result<()> {
+    let directory = root().join("tests/oracle");
+    let unformatted = Command::new("gofmt").arg("-l").arg(&directory).output();
+    let unformatted = unformatted.context("cannot run gofmt")?;
+    anyhow::ensure!(
+        unformatted.status.success() && unformatted.stdout.is_empty(),
+        "run gofmt -w on {}",
+        String::from_utf8_lossy(&unformatted.stdout)
+    );
+    for module in [".", "kustomize", "template"] {
+        // The same flags as for the build, so that its cache is used.
+        succeeds(
+            Command::new("go")
+                .args(["vet", "-trimpath", "."])
+                .envs([("CGO_ENABLED", "0"), ("GOWORK", "off")])
+                .current_dir(directory.join(module)),
+        )?;
     }
     Ok(())
-}
-
-fn succeed(command: &mut Command) -> Result<()> {
-    let status = command.status().context("cannot run cargo")?;
-    if status.success() {
-        Ok(())
-    } else {
-        Err(anyhow!("it ended with {status}"))
-    }
 }
 
 #[derive(Default)]
@@ -197,7 +167,7 @@ struct Report {
 }
 
 impl Report {
-    /// Runs a stage and returns whether it succeeded; a failure counts as one failed test.
+    /// Runs a stage and returns whether it succeeded; an error counts as one failed test.
     fn stage(&mut self, name: &'static str, run: impl FnOnce(&mut Tally) -> Result<()>) -> bool {
         println!("== {name}");
         let started = Instant::now();
@@ -218,15 +188,15 @@ impl Report {
         self.tally.ignored += other.tally.ignored;
     }
 
-    fn print(&self) {
+    fn print(&self, ran_suites: bool) {
         println!("== summary");
         for (name, duration, succeeded) in &self.stages {
             let verdict = if *succeeded { "ok" } else { "FAILED" };
-            println!("{name:<10} {:>7.1} s  {verdict}", duration.as_secs_f64());
+            println!("{name:<12} {:>7.1} s  {verdict}", duration.as_secs_f64());
         }
-        if self.tally.ignored > 0 {
+        if self.tally.ignored > 0 && !ran_suites {
             println!(
-                "{} tests take long and were left out: --long runs them",
+                "{} slow tests were left out: `--suite NAME` or `--long` runs them",
                 self.tally.ignored
             );
         }

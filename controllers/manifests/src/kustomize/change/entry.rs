@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use super::image::read;
 use super::route::{Route, Stop};
-use super::target::{Part, Says, Written};
+use super::target::{DesiredValue, Part, Written};
 use crate::kustomize::image_reference::ImageReference;
 use crate::kustomize::images::is_place;
 use crate::kustomize::parse::Kustomization;
@@ -52,7 +52,7 @@ impl Route<'_, '_> {
                     let way = ["images"].map(|key| Step::Key(key.to_owned())).to_vec();
                     let way = [way, vec![Step::Item(at), Step::Key(key)]].concat();
                     let target = self.in_root(way, Part::Whole);
-                    self.say(target, Says::Value(value));
+                    self.say(target, DesiredValue::Value(value));
                 }
             }
             None => {
@@ -67,7 +67,7 @@ impl Route<'_, '_> {
     fn put_entry(&mut self, list: &str, name: String, entry: Value) {
         let way = vec![Step::Key(list.to_owned())];
         let target = self.in_root(way, Part::Entry(name));
-        self.say(target, Says::Value(entry));
+        self.say(target, DesiredValue::Value(entry));
     }
 
     fn in_root(&self, way: Vec<Step>, part: Part) -> (RepoPath, Written) {

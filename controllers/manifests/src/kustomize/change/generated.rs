@@ -7,7 +7,7 @@ use super::delta::Difference;
 use super::refuse;
 use super::route::{Route, Stop};
 use super::source::below;
-use super::target::{Part, Place, Says};
+use super::target::{DesiredValue, FileLocation, Part};
 use crate::kustomize::cache::index;
 use crate::kustomize::generator::edit::{
     content_with_value, env_with_new_line, env_with_value, literal_with_value, new_literal,
@@ -63,7 +63,7 @@ impl Route<'_, '_> {
 
     /// Changes what a key says, or takes it away.
     fn value(&mut self, way: &[Step], node: &Node, wanted: Option<&Value>) -> Result<(), Stop> {
-        let says = |text: &str| Says::Value(Value::from(text));
+        let says = |text: &str| DesiredValue::Value(Value::from(text));
         let text = match wanted {
             None => None,
             Some(Value::String(text)) => Some(text.as_str()),
@@ -72,7 +72,7 @@ impl Route<'_, '_> {
         match (&node.supplier, text) {
             (Supplier::Literal(site), None) => {
                 let target = self.value_at(*site, way)?;
-                self.say(target, Says::Nothing);
+                self.say(target, DesiredValue::Nothing);
             }
             (Supplier::Literal(site), Some(text)) => {
                 let at = self.own_location(*site, way)?;
@@ -95,15 +95,15 @@ impl Route<'_, '_> {
                 if !is_sayable {
                     return Err(refuse::not_sayable(at, "a line that a generator reads").into());
                 }
-                let says = text.map_or(Says::Nothing, says);
-                self.note(at.path, Place::Line(site.at), says);
+                let says = text.map_or(DesiredValue::Nothing, says);
+                self.note(at.path, FileLocation::Line(site.at), says);
             }
             (Supplier::Content(file), Some(text)) => {
                 let at = self.own_location(Site { file: *file, at: 0 }, way)?;
                 if content_with_value(text).is_none() {
                     return Err(refuse::not_sayable(at, "a file that a generator reads").into());
                 }
-                self.note(at.path, Place::Content, says(text));
+                self.note(at.path, FileLocation::Content, says(text));
             }
             (supplier, _) => return Err(self.foreign(supplier, way)?),
         }
@@ -130,8 +130,8 @@ impl Route<'_, '_> {
                 if env_with_new_line(&content, key, text).is_none() {
                     return Err(refuse::not_sayable(at, "the lines of a generator").into());
                 }
-                let place = Place::NewLine(key.to_owned());
-                self.note(path, place, Says::Value(value.clone()));
+                let place = FileLocation::NewLine(key.to_owned());
+                self.note(path, place, DesiredValue::Value(value.clone()));
                 Ok(())
             }
             ([], Some(first)) => {
@@ -141,7 +141,7 @@ impl Route<'_, '_> {
                 let (path, mut written) = self.value_at(Site { file, at: first }, way)?;
                 written.way.pop();
                 written.part = Part::Entry(key.to_owned());
-                self.say((path, written), Says::Value(Value::from(literal)));
+                self.say((path, written), DesiredValue::Value(Value::from(literal)));
                 Ok(())
             }
             _ => Err(refuse::no_input(at).into()),

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::refuse;
 use super::route::{Route, Stop};
-use super::target::{Part, Says};
+use super::target::{DesiredValue, Part};
 use crate::kustomize::image_reference::ImageReference;
 use crate::kustomize::node::{ImagePart, ImageParts, Site, Supplier};
 use crate::yaml::Step;
@@ -59,7 +59,7 @@ impl Route<'_, '_> {
             match (part.supplier, &part.wanted) {
                 (Some(ImagePart::Entry(site)), Some(wanted)) => {
                     let target = self.value_at(*site, way)?;
-                    self.say(target, Says::Value(Value::String(wanted.clone())));
+                    self.say(target, DesiredValue::Value(Value::String(wanted.clone())));
                 }
                 (Some(ImagePart::Entry(site)), None) => return Err(self.pinned(*site, way)?),
                 (Some(ImagePart::Before(supplier)), _) => {
@@ -88,7 +88,7 @@ impl Route<'_, '_> {
 
     fn document_image(&mut self, way: &[Step], wanted: &Value) -> Result<(), Stop> {
         let target = self.target(way)?;
-        self.say(target, Says::Value(wanted.clone()));
+        self.say(target, DesiredValue::Value(wanted.clone()));
         Ok(())
     }
 
@@ -96,7 +96,10 @@ impl Route<'_, '_> {
         let (file, mut target) = self.target(way)?;
         target.part = differing.part;
         let says = differing.wanted.map(Value::String);
-        self.say((file, target), says.map_or(Says::Nothing, Says::Value));
+        self.say(
+            (file, target),
+            says.map_or(DesiredValue::Nothing, DesiredValue::Value),
+        );
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use super::delta::Item;
 use super::refuse;
 use super::route::{Route, Stop};
-use super::target::{Part, Placed, Says};
+use super::target::{DesiredValue, Part, Placed};
 use crate::kustomize::node::{Node, Supplier};
 use crate::yaml::Step;
 
@@ -46,7 +46,7 @@ impl Route<'_, '_> {
         let present = (0..count).filter(|at| !removed.contains(at));
         let items = arranged(items, &own, present.collect());
         target.part = Part::Items;
-        self.say((file, target), Says::Items(items));
+        self.say((file, target), DesiredValue::Items(items));
         Ok(())
     }
 

@@ -34,7 +34,7 @@ use super::issue::BuildError;
 use super::node::Supplier;
 use super::{Render, Rendered, build_with, gave_up};
 use route::Router;
-use target::{Edit, Says};
+use target::{DesiredValue, Edit};
 use trial::{Expected, Trial};
 
 pub(crate) use refuse::supplied;
@@ -55,7 +55,7 @@ pub struct ObjectKey {
 
 /// An object as it shall be.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Wish {
+pub struct DesiredChange {
     /// Which object, each one once.
     pub object: ObjectKey,
     /// What the build shall make of it: all of it, and nothing that Git does not hold.
@@ -86,11 +86,11 @@ pub fn change(
     tree: FileTree<'_>,
     root: &FolderPath,
     writable: &FolderPath,
-    wishes: &[Wish],
+    desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     let render = build_with(tree, root, cache)?;
-    change_render(tree, (root, &render), writable, wishes, cache)
+    change_render(tree, (root, &render), writable, desired_changes, cache)
 }
 
 /// Finds what inputs have to say, as [`change()`] does, for a folder of which the render is at hand.
@@ -101,11 +101,11 @@ pub(crate) fn change_render(
     tree: FileTree<'_>,
     of: (&FolderPath, &Render),
     writable: &FolderPath,
-    wishes: &[Wish],
+    desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     // What nobody thought of must not take the process down (GA-1).
-    let change = || change_unguarded(tree, of, writable, wishes, cache);
+    let change = || change_unguarded(tree, of, writable, desired_changes, cache);
     catch_unwind(AssertUnwindSafe(change)).unwrap_or_else(|_| Err(gave_up(of.0).into()))
 }
 
@@ -113,19 +113,19 @@ fn change_unguarded(
     tree: FileTree<'_>,
     (root, render): (&FolderPath, &Render),
     writable: &FolderPath,
-    wishes: &[Wish],
+    desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     // The order in which wishes come decides nothing.
-    let mut wishes: Vec<Wish> = wishes.to_vec();
-    wishes.sort_by(|one, other| one.object.cmp(&other.object));
+    let mut desired_changes: Vec<DesiredChange> = desired_changes.to_vec();
+    desired_changes.sort_by(|one, other| one.object.cmp(&other.object));
     let mut router = Router::new(tree, root, writable, render, cache)?;
     let Routed {
         mut refused,
         expected,
         mut routes,
         respelled,
-    } = route_all(&mut router, render, &wishes)?;
+    } = route_all(&mut router, render, &desired_changes)?;
     for (index, edit) in conflicts(&routes) {
         let text = router.bytes(&edit.target.file)?;
         routes.remove(&index);
@@ -148,23 +148,23 @@ fn change_unguarded(
     if !stuck.is_empty() {
         // A patch may mean the object as its document is now, so the namespace stays and the rest is tried alone.
         for wish in stuck {
-            wishes[wish].names_namespace = None;
+            desired_changes[wish].names_namespace = None;
         }
-        return change_render(tree, (root, render), writable, &wishes, cache);
+        return change_render(tree, (root, render), writable, &desired_changes, cache);
     }
     let landed = routes
         .iter()
         .filter(|(index, edits)| !edits.is_empty() && !refused.contains_key(index));
     let landed = landed.map(|(index, edits)| {
         let files = edits.iter().map(|edit| edit.target.file.clone());
-        (wishes[*index].object.clone(), files.collect())
+        (desired_changes[*index].object.clone(), files.collect())
     });
     Ok(Changed {
         files: settled.files,
         landed: landed.collect(),
         refused: refused
             .into_iter()
-            .map(|(index, refusal)| (wishes[index].object.clone(), refusal))
+            .map(|(index, refusal)| (desired_changes[index].object.clone(), refusal))
             .collect(),
     })
 }
@@ -182,10 +182,10 @@ struct Routed {
 fn route_all(
     router: &mut Router<'_>,
     render: &Render,
-    wishes: &[Wish],
+    desired_changes: &[DesiredChange],
 ) -> Result<Routed, BuildError> {
     let mut routed = Routed::default();
-    for (index, wish) in wishes.iter().enumerate() {
+    for (index, wish) in desired_changes.iter().enumerate() {
         let Some(at) = position(render, &wish.object) else {
             let refusal = refuse::not_rendered(router.root_path());
             routed.refused.insert(index, refusal);
@@ -269,10 +269,10 @@ fn respell(wanted: &mut Value, object: &Rendered, edit: &Edit) {
     };
     match &edit.says {
         _ if is_given => {}
-        Says::Value(namespace) => {
+        DesiredValue::Value(namespace) => {
             metadata.insert("namespace".to_owned(), namespace.clone());
         }
-        Says::Nothing | Says::Items(_) => {
+        DesiredValue::Nothing | DesiredValue::Items(_) => {
             metadata.remove("namespace");
         }
     }

@@ -10,7 +10,7 @@ use super::ObjectKey;
 use super::delta::{Delta, Difference, deltas, spelled};
 use super::refuse;
 use super::source::{Source, below, way_in};
-use super::target::{Edit, Part, Place, Says, Target, Written};
+use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
 use crate::kustomize::cache::{Cache, index};
 use crate::kustomize::graph::Graph;
 use crate::kustomize::load::Loader;
@@ -125,8 +125,10 @@ impl<'r> Router<'r> {
             return Ok(None);
         };
         let is_own = |edit: &Edit| match &edit.target.place {
-            Place::Value(written) => edit.target.file == *path && written.document == document,
-            Place::Line(_) | Place::NewLine(_) | Place::Content => false,
+            FileLocation::Value(written) => {
+                edit.target.file == *path && written.document == document
+            }
+            FileLocation::Line(_) | FileLocation::NewLine(_) | FileLocation::Content => false,
         };
         let source = self.source(object)?.filter(|_| edits.iter().any(is_own));
         let Some(source) = source else {
@@ -134,8 +136,8 @@ impl<'r> Router<'r> {
         };
         let way = ["metadata", "namespace"].map(|key| Step::Key(key.to_owned()));
         let says = match (source.at(&way).is_some(), names_it) {
-            (true, false) => Says::Nothing,
-            (false, true) => Says::Value(namespace.as_str().into()),
+            (true, false) => DesiredValue::Nothing,
+            (false, true) => DesiredValue::Value(namespace.as_str().into()),
             (true, true) | (false, false) => return Ok(None),
         };
         let written = Written {
@@ -145,7 +147,7 @@ impl<'r> Router<'r> {
         };
         let target = Target {
             file: path.clone(),
-            place: Place::Value(written),
+            place: FileLocation::Value(written),
         };
         Ok(Some(Edit { target, says }))
     }
@@ -226,7 +228,7 @@ impl Route<'_, '_> {
             Difference::Removed(node) => {
                 self.check_owned(node, way, true)?;
                 let written = self.target(way)?;
-                self.say(written, Says::Nothing);
+                self.say(written, DesiredValue::Nothing);
                 Ok(())
             }
             Difference::Items(list, items) => self.items(way, list, items),
@@ -237,7 +239,7 @@ impl Route<'_, '_> {
         let Content::Scalar(old) = &node.content else {
             self.check_owned(node, way, true)?;
             let target = self.target(way)?;
-            self.say(target, Says::Value(wanted.clone()));
+            self.say(target, DesiredValue::Value(wanted.clone()));
             return Ok(());
         };
         match &node.supplier {
@@ -246,7 +248,7 @@ impl Route<'_, '_> {
                     return Ok(());
                 }
                 let target = self.target(way)?;
-                self.say(target, Says::Value(wanted.clone()));
+                self.say(target, DesiredValue::Value(wanted.clone()));
                 Ok(())
             }
             Supplier::Image(parts) => self.image(way, parts, old, wanted),
@@ -263,7 +265,7 @@ impl Route<'_, '_> {
     fn added(&mut self, way: &[Step], wanted: &Value) -> Result<(), Stop> {
         match self.target(way) {
             Ok(target) => {
-                self.say(target, Says::Value(wanted.clone()));
+                self.say(target, DesiredValue::Value(wanted.clone()));
                 Ok(())
             }
             Err(stop) => {
@@ -285,12 +287,12 @@ impl Route<'_, '_> {
     }
 
     /// Notes what a value of YAML shall be.
-    pub(super) fn say(&mut self, (file, written): (RepoPath, Written), says: Says) {
-        self.note(file, Place::Value(written), says);
+    pub(super) fn say(&mut self, (file, written): (RepoPath, Written), says: DesiredValue) {
+        self.note(file, FileLocation::Value(written), says);
     }
 
     /// Notes what an input shall say.
-    pub(super) fn note(&mut self, file: RepoPath, place: Place, says: Says) {
+    pub(super) fn note(&mut self, file: RepoPath, place: FileLocation, says: DesiredValue) {
         let target = Target { file, place };
         let edit = Edit { target, says };
         if !self.edits.contains(&edit) {
@@ -474,7 +476,7 @@ impl Route<'_, '_> {
         if !matches!(written.way.last(), Some(Step::Key(key)) if key == "count") {
             written.way.push(Step::Key("count".to_owned()));
         }
-        self.say((file, written), Says::Value(wanted.clone()));
+        self.say((file, written), DesiredValue::Value(wanted.clone()));
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ pub(super) struct Edit {
     /// The input.
     pub(super) target: Target,
     /// What it shall say.
-    pub(super) says: Says,
+    pub(super) says: DesiredValue,
 }
 
 /// An input.
@@ -20,12 +20,12 @@ pub(super) struct Target {
     /// The file.
     pub(super) file: RepoPath,
     /// Where in the file.
-    pub(super) place: Place,
+    pub(super) place: FileLocation,
 }
 
 /// A place in a file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Place {
+pub(super) enum FileLocation {
     /// A value of YAML.
     Value(Written),
     /// The value in the line of an `envs:` file that starts at a byte.
@@ -66,7 +66,7 @@ pub(super) enum Part {
 
 /// What an input shall say.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Says {
+pub(super) enum DesiredValue {
     /// This.
     Value(Value),
     /// Nothing any more.

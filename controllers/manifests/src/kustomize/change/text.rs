@@ -7,10 +7,10 @@ use model::{Location, RepoPath};
 use serde_json::{Map, Value};
 
 use super::delta::spelled;
-use super::target::{Edit, Part, Place, Placed, Says, Written};
+use super::target::{DesiredValue, Edit, FileLocation, Part, Placed, Written};
 use crate::kustomize::generator::edit;
 use crate::kustomize::image_reference::ImageReference;
-use crate::yaml::{self, FieldPath, Places, Step};
+use crate::yaml::{self, FieldLines, FieldPath, Step};
 
 /// Why a text does not take an edit.
 #[derive(Debug)]
@@ -21,11 +21,11 @@ pub(super) struct Failure {
 
 /// Returns the bytes of a file in which some inputs say something else. Everything else keeps its bytes.
 pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result<Vec<u8>, Failure> {
-    let values: Vec<(&Written, &Says)> = edits
+    let values: Vec<(&Written, &DesiredValue)> = edits
         .iter()
         .filter_map(|edit| match &edit.target.place {
-            Place::Value(written) => Some((written, &edit.says)),
-            Place::Line(_) | Place::NewLine(_) | Place::Content => None,
+            FileLocation::Value(written) => Some((written, &edit.says)),
+            FileLocation::Line(_) | FileLocation::NewLine(_) | FileLocation::Content => None,
         })
         .collect();
     let after = match values.len() {
@@ -49,16 +49,18 @@ pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result
 /// Returns where an input stands.
 pub(super) fn place(edit: &Edit, content: &[u8]) -> Location {
     let line = match &edit.target.place {
-        Place::Value(written) => std::str::from_utf8(content).ok().and_then(|text| {
+        FileLocation::Value(written) => std::str::from_utf8(content).ok().and_then(|text| {
             let field = FieldPath::of_steps(written.way.clone());
-            Places::read(text).ok()?.line_of(written.document, &field)
+            FieldLines::read(text)
+                .ok()?
+                .line_of(written.document, &field)
         }),
-        Place::Line(start) => usize::try_from(*start).ok().and_then(|start| {
+        FileLocation::Line(start) => usize::try_from(*start).ok().and_then(|start| {
             let breaks = content.get(..start)?.iter().filter(|byte| **byte == b'\n');
             u32::try_from(breaks.count() + 1).ok()
         }),
-        Place::NewLine(_) => None,
-        Place::Content => Some(1),
+        FileLocation::NewLine(_) => None,
+        FileLocation::Content => Some(1),
     };
     Location {
         path: edit.target.file.clone(),
@@ -71,21 +73,25 @@ pub(super) fn place(edit: &Edit, content: &[u8]) -> Location {
 fn input(content: &[u8], edits: &[&Edit]) -> Option<Vec<u8>> {
     let mut edits = edits.to_vec();
     edits.sort_by_key(|edit| match edit.target.place {
-        Place::Line(start) => (0, std::cmp::Reverse(start)),
+        FileLocation::Line(start) => (0, std::cmp::Reverse(start)),
         _ => (1, std::cmp::Reverse(0)),
     });
     edits.iter().try_fold(content.to_vec(), |content, edit| {
         let value = match &edit.says {
-            Says::Value(value) => Some(value.as_str()?),
-            Says::Nothing => None,
-            Says::Items(_) => return None,
+            DesiredValue::Value(value) => Some(value.as_str()?),
+            DesiredValue::Nothing => None,
+            DesiredValue::Items(_) => return None,
         };
         match (&edit.target.place, value) {
-            (Place::Line(start), Some(value)) => edit::env_with_value(&content, *start, value),
-            (Place::Line(start), None) => edit::env_without(&content, *start),
-            (Place::NewLine(key), Some(value)) => edit::env_with_new_line(&content, key, value),
-            (Place::Content, Some(value)) => edit::content_with_value(value),
-            (Place::Value(_) | Place::NewLine(_) | Place::Content, _) => None,
+            (FileLocation::Line(start), Some(value)) => {
+                edit::env_with_value(&content, *start, value)
+            }
+            (FileLocation::Line(start), None) => edit::env_without(&content, *start),
+            (FileLocation::NewLine(key), Some(value)) => {
+                edit::env_with_new_line(&content, key, value)
+            }
+            (FileLocation::Content, Some(value)) => edit::content_with_value(value),
+            (FileLocation::Value(_) | FileLocation::NewLine(_) | FileLocation::Content, _) => None,
         }
     })
 }
@@ -94,7 +100,7 @@ fn input(content: &[u8], edits: &[&Edit]) -> Option<Vec<u8>> {
 type Problem = (Option<String>, String);
 
 /// Changes values of YAML.
-fn document(content: &[u8], mut edits: Vec<(&Written, &Says)>) -> Result<Vec<u8>, Problem> {
+fn document(content: &[u8], mut edits: Vec<(&Written, &DesiredValue)>) -> Result<Vec<u8>, Problem> {
     let text = std::str::from_utf8(content).map_err(|error| (None, error.to_string()))?;
     let values = yaml::values(text).map_err(|error| (None, error.to_string()))?;
     // What lies deeper and further back comes first, so that positions hold.
@@ -126,16 +132,16 @@ fn depth(written: &Written) -> (usize, &[Step]) {
 }
 
 /// Says something at a way from a value; nothing where there is no such way.
-fn say(value: &mut Value, way: &[Step], part: &Part, says: &Says) -> Option<()> {
-    if let (Says::Nothing, Part::Whole) = (says, part) {
+fn say(value: &mut Value, way: &[Step], part: &Part, says: &DesiredValue) -> Option<()> {
+    if let (DesiredValue::Nothing, Part::Whole) = (says, part) {
         let (last, above) = way.split_last()?;
         return remove(find(value, above)?, last);
     }
     let value = make(value, way)?;
     match (says, part) {
-        (Says::Value(wanted), Part::Whole) => *value = wanted.clone(),
-        (Says::Value(entry), Part::Entry(_)) => list(value)?.push(entry.clone()),
-        (Says::Items(items), Part::Items) => {
+        (DesiredValue::Value(wanted), Part::Whole) => *value = wanted.clone(),
+        (DesiredValue::Value(entry), Part::Entry(_)) => list(value)?.push(entry.clone()),
+        (DesiredValue::Items(items), Part::Items) => {
             let old = value.as_array()?.clone();
             let item = |item: &Placed| match item {
                 Placed::Kept(at) => old.get(*at).cloned(),
@@ -146,9 +152,9 @@ fn say(value: &mut Value, way: &[Step], part: &Part, says: &Says) -> Option<()> 
         (says, part) => {
             let mut reference = ImageReference::read(value.as_str()?);
             let text = match says {
-                Says::Value(text) => Some(text.as_str()?.to_owned()),
-                Says::Nothing => None,
-                Says::Items(_) => return None,
+                DesiredValue::Value(text) => Some(text.as_str()?.to_owned()),
+                DesiredValue::Nothing => None,
+                DesiredValue::Items(_) => return None,
             };
             match part {
                 Part::Name => reference.name = text?,

@@ -40,7 +40,7 @@ pub(super) struct Trial<'t> {
 pub(super) struct Settled {
     pub(super) files: BTreeMap<RepoPath, Vec<u8>>,
     pub(super) refused: BTreeMap<usize, Refusal>,
-    wishes: BTreeSet<usize>,
+    desired_changes: BTreeSet<usize>,
 }
 
 /// Either new files or why they are not given out.
@@ -60,12 +60,12 @@ impl Trial<'_> {
             let Some(first) = first.and_then(|wish| self.routes.get(wish)?.first()) else {
                 continue;
             };
-            let mut wishes = settled.wishes.clone();
-            wishes.extend(part.iter().flatten());
-            match self.attempt(&wishes, first)? {
+            let mut desired_changes = settled.desired_changes.clone();
+            desired_changes.extend(part.iter().flatten());
+            match self.attempt(&desired_changes, first)? {
                 Ok(files) => {
                     settled.files = files;
-                    settled.wishes = wishes;
+                    settled.desired_changes = desired_changes;
                 }
                 Err(refusal) if part.len() == 1 => {
                     let refused = part[0].iter().map(|wish| (*wish, (*refusal).clone()));
@@ -81,9 +81,13 @@ impl Trial<'_> {
     }
 
     /// Tries some wishes, and blames an edit where that fails.
-    fn attempt(&mut self, wishes: &BTreeSet<usize>, blamed: &Edit) -> Result<Attempt, BuildError> {
+    fn attempt(
+        &mut self,
+        desired_changes: &BTreeSet<usize>,
+        blamed: &Edit,
+    ) -> Result<Attempt, BuildError> {
         let mut edits: BTreeMap<&RepoPath, Vec<&Edit>> = BTreeMap::new();
-        for edit in wishes
+        for edit in desired_changes
             .iter()
             .filter_map(|wish| self.routes.get(wish))
             .flatten()
@@ -107,7 +111,7 @@ impl Trial<'_> {
                 }
             }
         }
-        Ok(match self.verify(&files, wishes)? {
+        Ok(match self.verify(&files, desired_changes)? {
             None => Ok(files),
             Some((problem, field)) => {
                 let before = self.bytes(&blamed.target.file)?;
@@ -135,7 +139,7 @@ impl Trial<'_> {
     fn verify(
         &mut self,
         files: &BTreeMap<RepoPath, Vec<u8>>,
-        wishes: &BTreeSet<usize>,
+        desired_changes: &BTreeSet<usize>,
     ) -> Result<Option<(String, Option<String>)>, BuildError> {
         let files = files
             .iter()
@@ -149,7 +153,7 @@ impl Trial<'_> {
             }
             Err(error) => return Err(error),
         };
-        let wished: BTreeMap<usize, &Value> = wishes
+        let wished: BTreeMap<usize, &Value> = desired_changes
             .iter()
             .filter_map(|wish| self.expected.get(wish))
             .map(|expected| (expected.at, &expected.wanted))

@@ -7,7 +7,7 @@
 use super::directive::DIRECTIVE;
 use super::shape::{Fields, Shape};
 use super::text::text;
-use super::{MergeError, MergeProblem, Merger, Over, is_empty};
+use super::{MergeError, MergeProblem, Merger, PatchLayer, is_empty};
 use crate::kustomize::node::{Content, Node};
 
 /// The texts of some keys of an element, in the order of the keys.
@@ -24,13 +24,13 @@ impl Merger<'_> {
     pub(super) fn keyed(
         &mut self,
         mut base: Vec<Node>,
-        over: Over<'_>,
+        over: PatchLayer<'_>,
         keys: &[String],
         element: Option<&'static Fields>,
     ) -> Result<Vec<Node>, MergeError> {
         let patch: &[Node] = match over {
-            Over::Patch(patch) => patch.items().unwrap_or_default(),
-            Over::Nothing | Over::Itself => &[],
+            PatchLayer::Patch(patch) => patch.items().unwrap_or_default(),
+            PatchLayer::Nothing | PatchLayer::Itself => &[],
         };
         for element in patch.iter().chain(&base) {
             self.check_key(element, keys)?;
@@ -50,9 +50,9 @@ impl Merger<'_> {
             let found = wanted.find(&base);
             let patched = wanted.find(patch).map(|at| &patch[at]);
             let over = match (over, patched) {
-                (Over::Itself, _) => Over::Itself,
-                (_, Some(patched)) => Over::Patch(patched),
-                (_, None) => Over::Nothing,
+                (PatchLayer::Itself, _) => PatchLayer::Itself,
+                (_, Some(patched)) => PatchLayer::Patch(patched),
+                (_, None) => PatchLayer::Nothing,
             };
             let before = found.map(|at| base[at].clone());
             let replaces = over.replaces();

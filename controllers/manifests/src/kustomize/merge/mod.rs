@@ -135,7 +135,7 @@ pub fn merge(
     let shape = Shape::of_kind(&kind.api_version(), &kind.kind);
     let nothing = Node::mapping(base.supplier.clone());
     let before = std::mem::replace(base, nothing);
-    if let Some(merged) = merger.walk(Some(before), Over::Patch(patch), shape)? {
+    if let Some(merged) = merger.walk(Some(before), PatchLayer::Patch(patch), shape)? {
         *base = merged;
     }
     identity.put_back(base);
@@ -147,7 +147,7 @@ pub fn merge(
 
 /// What lies over a base.
 #[derive(Debug, Clone, Copy)]
-enum Over<'p> {
+enum PatchLayer<'p> {
     /// Nothing: the base is only settled.
     Nothing,
     /// The base itself, because it was taken from the patch.
@@ -156,7 +156,7 @@ enum Over<'p> {
     Patch(&'p Node),
 }
 
-impl Over<'_> {
+impl PatchLayer<'_> {
     /// Whether a mapping takes the place of what it lies over.
     fn replaces(self) -> bool {
         let Self::Patch(patch) = self else {
@@ -176,12 +176,12 @@ impl Merger<'_> {
     fn walk(
         &mut self,
         base: Option<Node>,
-        over: Over<'_>,
+        over: PatchLayer<'_>,
         shape: Option<Shape>,
     ) -> Result<Option<Node>, MergeError> {
         let patch = match over {
-            Over::Patch(patch) => Some(patch),
-            Over::Nothing | Over::Itself => None,
+            PatchLayer::Patch(patch) => Some(patch),
+            PatchLayer::Nothing | PatchLayer::Itself => None,
         };
         let shape = shape.or_else(|| base.as_ref().and_then(own_shape));
         let shape = shape.or_else(|| patch.and_then(own_shape));
@@ -206,15 +206,15 @@ impl Merger<'_> {
         }
     }
 
-    fn nulls(&self, base: Option<Node>, over: Over<'_>) -> Option<Node> {
+    fn nulls(&self, base: Option<Node>, over: PatchLayer<'_>) -> Option<Node> {
         match over {
-            Over::Nothing => base.filter(|base| text::is_written_null(base, self.texts)),
-            Over::Itself | Over::Patch(_) => None,
+            PatchLayer::Nothing => base.filter(|base| text::is_written_null(base, self.texts)),
+            PatchLayer::Itself | PatchLayer::Patch(_) => None,
         }
     }
 
-    fn scalar(&self, base: Option<Node>, over: Over<'_>) -> Result<Option<Node>, MergeError> {
-        let Over::Patch(patch) = over else {
+    fn scalar(&self, base: Option<Node>, over: PatchLayer<'_>) -> Result<Option<Node>, MergeError> {
+        let PatchLayer::Patch(patch) = over else {
             return Ok(base);
         };
         let written = match base {
@@ -229,21 +229,22 @@ impl Merger<'_> {
     fn mapping(
         &mut self,
         base: Option<Node>,
-        over: Over<'_>,
+        over: PatchLayer<'_>,
         shape: Option<Shape>,
     ) -> Result<Option<Node>, MergeError> {
         let base = base.filter(|base| !base.is_null());
         let ordered = match (over, &base) {
-            (Over::Patch(patch), _) if !patch.is_null() => Directive::of_mapping(patch),
-            (Over::Patch(_), _) => return Ok(None),
-            (Over::Itself, Some(base)) => Directive::of_mapping(base),
-            (Over::Itself, None) | (Over::Nothing, _) => Ok(Directive::Merge),
+            (PatchLayer::Patch(patch), _) if !patch.is_null() => Directive::of_mapping(patch),
+            (PatchLayer::Patch(_), _) => return Ok(None),
+            (PatchLayer::Itself, Some(base)) => Directive::of_mapping(base),
+            (PatchLayer::Itself, None) | (PatchLayer::Nothing, _) => Ok(Directive::Merge),
         };
         let (mut node, over) = match (ordered.map_err(|problem| self.at(problem))?, over, base) {
-            (Directive::Delete, ..) | (_, Over::Nothing | Over::Itself, None) => return Ok(None),
-            (Directive::Replace, Over::Patch(patch), _) | (_, Over::Patch(patch), None) => {
-                (patch.clone(), Over::Itself)
+            (Directive::Delete, ..) | (_, PatchLayer::Nothing | PatchLayer::Itself, None) => {
+                return Ok(None);
             }
+            (Directive::Replace, PatchLayer::Patch(patch), _)
+            | (_, PatchLayer::Patch(patch), None) => (patch.clone(), PatchLayer::Itself),
             (_, over, Some(base)) => (base, over),
         };
         let Content::Mapping(fields) = &mut node.content else {
@@ -257,14 +258,14 @@ impl Merger<'_> {
     fn fields(
         &mut self,
         mut base: BTreeMap<String, Node>,
-        over: Over<'_>,
+        over: PatchLayer<'_>,
         shape: Option<Shape>,
     ) -> Result<BTreeMap<String, Node>, MergeError> {
-        if matches!(over, Over::Itself) {
+        if matches!(over, PatchLayer::Itself) {
             base.remove(DIRECTIVE);
         }
         let mut names: BTreeSet<String> = base.keys().cloned().collect();
-        if let Over::Patch(Node {
+        if let PatchLayer::Patch(Node {
             content: Content::Mapping(patch),
             ..
         }) = over
@@ -275,7 +276,9 @@ impl Merger<'_> {
         let mut merged = BTreeMap::new();
         for name in names {
             let below = match over {
-                Over::Patch(patch) => patch.get(&name).map_or(Over::Nothing, Over::Patch),
+                PatchLayer::Patch(patch) => patch
+                    .get(&name)
+                    .map_or(PatchLayer::Nothing, PatchLayer::Patch),
                 other => other,
             };
             let shape = shape.and_then(|shape| shape.field(&name));
@@ -291,36 +294,36 @@ impl Merger<'_> {
     fn sequence(
         &mut self,
         base: Option<Node>,
-        over: Over<'_>,
+        over: PatchLayer<'_>,
         shape: Option<Shape>,
     ) -> Result<Option<Node>, MergeError> {
         let base = base.filter(|base| !base.is_null());
-        if let Over::Patch(patch) = over
+        if let PatchLayer::Patch(patch) = over
             && patch.is_null()
         {
             return Ok(None);
         }
         let Some(shape @ (Shape::Keyed { .. } | Shape::Set)) = shape else {
             return Ok(match over {
-                Over::Patch(patch) => Some(patch.clone()),
-                Over::Nothing | Over::Itself => base,
+                PatchLayer::Patch(patch) => Some(patch.clone()),
+                PatchLayer::Nothing | PatchLayer::Itself => base,
             });
         };
         let mut patch;
         let (mut list, over) = match (base, over) {
-            (None, Over::Patch(patch)) => (patch.clone(), Over::Itself),
+            (None, PatchLayer::Patch(patch)) => (patch.clone(), PatchLayer::Itself),
             (None, _) => return Ok(None),
-            (Some(base), Over::Nothing) => (base, Over::Nothing),
-            (Some(mut base), Over::Itself) => match self.ordered(&mut base)? {
+            (Some(base), PatchLayer::Nothing) => (base, PatchLayer::Nothing),
+            (Some(mut base), PatchLayer::Itself) => match self.ordered(&mut base)? {
                 Directive::Delete => return Ok(None),
                 Directive::Replace | Directive::Merge => (base, over),
             },
-            (Some(base), Over::Patch(given)) => {
+            (Some(base), PatchLayer::Patch(given)) => {
                 patch = given.clone();
                 match self.ordered(&mut patch)? {
                     Directive::Delete => return Ok(None),
-                    Directive::Replace => (patch, Over::Itself),
-                    Directive::Merge => (base, Over::Patch(&patch)),
+                    Directive::Replace => (patch, PatchLayer::Itself),
+                    Directive::Merge => (base, PatchLayer::Patch(&patch)),
                 }
             }
         };
@@ -330,7 +333,9 @@ impl Merger<'_> {
         let before = std::mem::take(elements);
         *elements = match (shape, over) {
             (Shape::Keyed { keys, element }, _) => self.keyed(before, over, keys, element)?,
-            (_, Over::Patch(patch)) => self.scalars(before, patch.items().unwrap_or_default())?,
+            (_, PatchLayer::Patch(patch)) => {
+                self.scalars(before, patch.items().unwrap_or_default())?
+            }
             _ => self.scalars(before, &[])?,
         };
         Ok(Some(list))

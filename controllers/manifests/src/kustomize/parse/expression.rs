@@ -59,8 +59,8 @@ fn is_image(name: &[u8], text: &[u8]) -> bool {
     let Some((start, rest)) = text.split_at_checked(name.len()) else {
         return false;
     };
-    let stands_for = |(name, byte): (&u8, &u8)| name == byte || (*name == b'.' && *byte != b'\n');
-    if !name.iter().zip(start).all(stands_for) {
+    let valid_for = |(name, byte): (&u8, &u8)| name == byte || (*name == b'.' && *byte != b'\n');
+    if !name.iter().zip(start).all(valid_for) {
         return false;
     }
     let rest = rest.strip_prefix(b":").map_or(rest, without_word);

@@ -29,7 +29,7 @@ use model::{Refusal, RepoPath};
 
 pub use generated::generated;
 pub use inherited::inherited;
-pub use orphan::{Entry, Going, Orphan, orphans, without_orphans};
+pub use orphan::{Entry, Orphan, RemovedObject, orphans, without_orphans};
 pub use restore::restore;
 
 /// Files with what they shall hold; nothing where a file goes.

@@ -15,7 +15,7 @@ use crate::kustomize::{Render, Rendered, replicas};
 
 /// An object of a render that goes from it.
 #[derive(Debug, Clone, Copy)]
-pub enum Going<'r> {
+pub enum RemovedObject<'r> {
     /// What makes it goes: its document, or the entry of its generator.
     Source(&'r Rendered),
     /// A patch of the root takes it away, behind the root's other patches.
@@ -46,7 +46,7 @@ pub fn orphans(
     render: &Render,
     graph: &Graph,
     root: &FolderPath,
-    going: &[Going<'_>],
+    going: &[RemovedObject<'_>],
 ) -> Vec<Orphan> {
     let mut found = Vec::new();
     for folder in graph.reached_from(root) {
@@ -72,7 +72,7 @@ pub fn orphans(
     found
 }
 
-impl Going<'_> {
+impl RemovedObject<'_> {
     /// Says whether it is this object and gone. One that a patch takes away is there until the patch is applied.
     fn is_without(self, object: &Rendered, is_patched: bool) -> bool {
         match self {

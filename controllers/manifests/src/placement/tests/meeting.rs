@@ -7,7 +7,7 @@ use model::{RefusalCode, RepoPath};
 use super::*;
 
 fn admitted(
-    standing: Standing,
+    standing: Occupant,
     objects: &[Object],
 ) -> (Vec<String>, BTreeMap<String, RefusalCode>) {
     let path = RepoPath::new("live/all.yaml").unwrap();
@@ -38,19 +38,19 @@ fn pl_15_new_objects_share_a_new_file_in_the_order_of_their_identities() {
     let expected = (names(["a", "b", "api"]), codes([]));
     for objects in [[&a, &b, &d], [&d, &b, &a], [&b, &d, &a]] {
         let objects = objects.map(Clone::clone);
-        assert_eq!(admitted(Standing::Nothing, &objects), expected);
+        assert_eq!(admitted(Occupant::Nothing, &objects), expected);
     }
 }
 
 #[test]
 fn pl_16_a_new_object_joins_a_file_only_without_loss() {
     let objects = [config_map("a")];
-    let joins = admitted(Standing::Plain { appendable: true }, &objects);
+    let joins = admitted(Occupant::Plain { appendable: true }, &objects);
     assert_eq!(joins, (names(["a"]), codes([])));
-    let refused = admitted(Standing::Plain { appendable: false }, &objects);
+    let refused = admitted(Occupant::Plain { appendable: false }, &objects);
     let code = RefusalCode::MultiDocumentTarget;
     assert_eq!(refused, (names([]), codes([("a", code)])));
-    let refused = admitted(Standing::Blocked("it is a folder"), &objects);
+    let refused = admitted(Occupant::Blocked("it is a folder"), &objects);
     let code = RefusalCode::InvalidPath;
     assert_eq!(refused, (names([]), codes([("a", code)])));
 }
@@ -62,24 +62,24 @@ fn se_2_a_sensitive_object_never_shares_a_file() {
     let onto = RefusalCode::PlaintextOntoEncrypted;
     let (plain, s1, s2) = (config_map("a"), secret("s"), secret("t"));
     for (standing, objects, expected) in [
-        (Standing::Nothing, vec![&s1], (names(["s"]), codes([]))),
+        (Occupant::Nothing, vec![&s1], (names(["s"]), codes([]))),
         (
-            Standing::Nothing,
+            Occupant::Nothing,
             vec![&s2, &s1],
             (names(["s"]), codes([("t", append)])),
         ),
         (
-            Standing::Nothing,
+            Occupant::Nothing,
             vec![&s1, &plain],
             (names(["a"]), codes([("s", mixed)])),
         ),
         (
-            Standing::Encrypted,
+            Occupant::Encrypted,
             vec![&plain, &s1],
             (names([]), codes([("a", onto), ("s", append)])),
         ),
         (
-            Standing::Plain { appendable: true },
+            Occupant::Plain { appendable: true },
             vec![&s1, &plain],
             (names(["a"]), codes([("s", append)])),
         ),
@@ -92,21 +92,21 @@ fn se_2_a_sensitive_object_never_shares_a_file() {
     first.served.sensitive = true;
     let objects = [first, config_map("a")];
     let expected = (names(["s"]), codes([("a", mixed)]));
-    assert_eq!(admitted(Standing::Nothing, &objects), expected);
+    assert_eq!(admitted(Occupant::Nothing, &objects), expected);
 }
 
 #[test]
 fn se_2_a_plain_object_never_gets_the_name_of_an_encrypted_file() {
-    let sealed = placement(&[("v1/configmaps", "{namespace}/{name}.sops.yaml")], None);
-    let refused = place(&sealed, &config_map("a")).unwrap_err();
+    let encrypted = placement(&[("v1/configmaps", "{namespace}/{name}.sops.yaml")], None);
+    let refused = place(&encrypted, &config_map("a")).unwrap_err();
     assert_eq!(refused.code(), RefusalCode::PlaintextOntoEncrypted);
-    let sealed = placement(&[("v1/secrets", "{namespace}/{name}.sops.yaml")], None);
-    assert_eq!(path_of(&sealed, &secret("a")), "live/team-a/a.sops.yaml");
+    let encrypted = placement(&[("v1/secrets", "{namespace}/{name}.sops.yaml")], None);
+    assert_eq!(path_of(&encrypted, &secret("a")), "live/team-a/a.sops.yaml");
 }
 
 #[test]
 fn pl_13_no_path_lies_below_a_new_file() {
-    let newcomers: Newcomers = [
+    let newcomers: NewDocuments = [
         ("x.yaml/y/a.yaml", config_map("a")),
         ("x.yaml", config_map("b")),
         ("x-y.yaml", config_map("c")),
@@ -115,13 +115,13 @@ fn pl_13_no_path_lies_below_a_new_file() {
     ]
     .into_iter()
     .map(|(path, object)| {
-        let wishes = [(object.id, object.served.sensitive)].into();
-        (RepoPath::new(path).unwrap(), wishes)
+        let desired_changes = [(object.id, object.served.sensitive)].into();
+        (RepoPath::new(path).unwrap(), desired_changes)
     })
     .collect();
     let admissions = admit_all(&newcomers, |path| match path.as_str() {
-        "s.yaml" => Standing::Encrypted,
-        _ => Standing::Nothing,
+        "s.yaml" => Occupant::Encrypted,
+        _ => Occupant::Nothing,
     });
     let refused: BTreeMap<&str, RefusalCode> = admissions
         .iter()

@@ -69,7 +69,7 @@ proptest! {
             }
             let name = placed.path.file_name();
             prop_assert!(name.ends_with(".yaml") || name.ends_with(".yml"));
-            prop_assert!(object.served.sensitive || !segment::is_sealed_name(name));
+            prop_assert!(object.served.sensitive || !segment::is_encrypted_name(name));
             prop_assert!(!segment::is_reserved(name));
         }
     }

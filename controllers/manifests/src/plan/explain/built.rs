@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use super::super::intent::Intent;
 use super::super::wanted::{wanted, without_namespace};
-use super::difference::{Difference, Gap, Told, gaps};
+use super::difference::{Difference, Gap, ShownValue, gaps};
 use super::fix::Fixes;
-use super::{Explanation, Fix, Ground, Supplier, SupplierKind};
+use super::{Explanation, Fix, PlanContext, Supplier, SupplierKind};
 use crate::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Made};
 use crate::kustomize::change::way_in;
@@ -21,7 +21,7 @@ pub(super) fn explain_made(
     (object, refusal): (&Arc<DesiredObject>, &Refusal),
     made: &Made,
     folder: AcceptedFolder<'_>,
-    ground: Ground<'_>,
+    ground: PlanContext<'_>,
     fixes: &mut Fixes<'_>,
 ) -> Result<Explanation, ReadError> {
     let Some((render, rendered)) = folder.object(made) else {
@@ -51,8 +51,8 @@ pub(super) fn explain_made(
             field: Some(gap.field.to_string()),
             path: supply.as_ref().map(|supply| supply.path.clone()),
             line: supply.as_ref().map(|supply| supply.line),
-            expected: Told::of(gap.held),
-            live: Told::of(gap.live),
+            expected: ShownValue::of(gap.held),
+            live: ShownValue::of(gap.live),
         })
         .collect();
     let at = blamed(refusal, &supplies);

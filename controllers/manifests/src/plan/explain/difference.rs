@@ -18,14 +18,14 @@ pub struct Difference {
     /// The line that says it, or that of the nearest thing above it, counted from 1.
     pub line: Option<u32>,
     /// What the folder says.
-    pub expected: Told,
+    pub expected: ShownValue,
     /// What the object says.
-    pub live: Told,
+    pub live: ShownValue,
 }
 
 /// A value, as far as it may be told.
 #[derive(Clone, PartialEq)]
-pub enum Told {
+pub enum ShownValue {
     /// There is none.
     Absent,
     /// This one.
@@ -41,13 +41,13 @@ pub(super) struct Gap<'a> {
     pub(super) live: Option<&'a Value>,
 }
 
-impl Told {
+impl ShownValue {
     pub(super) fn of(value: Option<&Value>) -> Self {
         value.cloned().map_or(Self::Absent, Self::Value)
     }
 }
 
-impl fmt::Debug for Told {
+impl fmt::Debug for ShownValue {
     /// Shows no value: the content of an object does not belong in a log.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -176,7 +176,7 @@ mod tests {
 
     #[test]
     fn e5_what_is_told_is_in_no_debug_output() {
-        let told = Told::of(Some(&json!("hunter2")));
+        let told = ShownValue::of(Some(&json!("hunter2")));
         assert_eq!(format!("{told:?}"), "Value");
     }
 }

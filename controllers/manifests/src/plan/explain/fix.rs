@@ -4,14 +4,14 @@ use model::{
     Actor, DesiredObject, IssueKind, ReadError, Refusal, RefusalCode, RefusalScope, RepoPath,
 };
 
+use super::super::desired_changes::DesiredChange;
 use super::super::intent::Intent;
 use super::super::outcome::{FileContent, FileEdit};
 use super::super::policy::Policy;
 use super::super::texts::Texts;
-use super::super::wishes::Wish;
 use super::rewrite::{Candidate, candidates};
 use super::trial::Trial;
-use super::{Case, Change, Fix, Ground};
+use super::{Case, Change, Fix, PlanContext};
 use crate::folder::{AcceptedFolder, Document};
 use crate::ignore::{self, IgnoreRules};
 use crate::placement::{Site, Subject, Template, TypeKey};
@@ -29,13 +29,13 @@ const MOST: usize = 20;
 /// Finds fixes for the refusals of one plan.
 pub(super) struct Fixes<'a> {
     asked: usize,
-    ground: Ground<'a>,
+    ground: PlanContext<'a>,
     trial: Option<Trial<'a>>,
     texts: Texts<'a>,
 }
 
 impl<'a> Fixes<'a> {
-    pub(super) fn new(ground: Ground<'a>) -> Self {
+    pub(super) fn new(ground: PlanContext<'a>) -> Self {
         Self {
             asked: 0,
             ground,
@@ -46,7 +46,7 @@ impl<'a> Fixes<'a> {
 
     /// The folder is copied for the first question, because most plans have none.
     fn trial(&mut self) -> &mut Trial<'a> {
-        let Ground {
+        let PlanContext {
             tree,
             policy,
             folder,
@@ -178,7 +178,7 @@ impl<'a> Fixes<'a> {
     }
 
     fn encryption(&self, case: &Case<'_>) -> Option<Fix> {
-        let Wish::Upsert(object) = case.wish else {
+        let DesiredChange::Upsert(object) = case.wish else {
             return None;
         };
         if !object.is_sensitive() {
@@ -188,7 +188,7 @@ impl<'a> Fixes<'a> {
             return Some(setting(action, name, Some(resource)));
         }
         // Why a sealed document cannot be written is told by the refusal; no setting of the target helps.
-        (!self.ground.can_seal).then(|| {
+        (!self.ground.can_encrypt).then(|| {
             setting(
                 "name the age recipients in spec.encryption.age.recipients of the target, and turn encryption on",
                 "spec.encryption.age.enabled",
@@ -203,7 +203,7 @@ impl<'a> Fixes<'a> {
         case: &Case<'_>,
         folder: AcceptedFolder<'_>,
     ) -> Result<Option<Fix>, ReadError> {
-        let Wish::Upsert(object) = case.wish else {
+        let DesiredChange::Upsert(object) = case.wish else {
             return Ok(None);
         };
         let key = TypeKey::of(object.served());
@@ -353,8 +353,8 @@ fn setting(action: impl Into<String>, name: &str, value: Option<String>) -> Fix 
 /// Wishes for one object alone what the batch wished for it.
 fn intent(case: &Case<'_>) -> Intent {
     match case.wish {
-        Wish::Upsert(object) => Intent::Upsert(object.clone()),
-        Wish::Remove(_) => Intent::Remove {
+        DesiredChange::Upsert(object) => Intent::Upsert(object.clone()),
+        DesiredChange::Remove(_) => Intent::Remove {
             id: case.id.clone(),
         },
     }

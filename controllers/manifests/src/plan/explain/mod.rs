@@ -21,17 +21,17 @@ use std::collections::BTreeMap;
 use model::{FileTree, IssueKind, ReadError, Refusal, RefusalCode, RepoPath, ResourceId};
 use serde_json::Value;
 
+use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::outcome::{Decision, FileEdit, FolderVerdict, Outcome};
 use super::policy::Policy;
 use super::texts::{OpenFile, Texts};
 use super::wanted::comparable;
-use super::wishes::{Wish, Wishes};
 use crate::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Document, Folder};
 use crate::kustomize::supplier::SupplyKind;
 use crate::yaml::FieldPath;
 pub(super) use difference::first_gap;
-pub use difference::{Difference, Told};
+pub use difference::{Difference, ShownValue};
 use difference::{Gap, gaps};
 use fix::Fixes;
 
@@ -115,17 +115,17 @@ pub enum Change {
 
 /// What was planned, and on what.
 #[derive(Clone, Copy)]
-pub(super) struct Ground<'a> {
+pub(super) struct PlanContext<'a> {
     pub(super) tree: FileTree<'a>,
     pub(super) folder: &'a Folder,
     pub(super) policy: &'a Policy,
-    pub(super) can_seal: bool,
+    pub(super) can_encrypt: bool,
 }
 
 /// A refused object and all that is known of it.
 struct Case<'a> {
     refusal: &'a Refusal,
-    wish: &'a Wish,
+    wish: &'a DesiredChange,
     id: &'a ResourceId,
     document: Option<&'a Document>,
     open: &'a OpenFile,
@@ -136,8 +136,8 @@ struct Case<'a> {
 /// Explains every refusal of an outcome.
 pub(super) fn explain(
     outcome: &Outcome,
-    wishes: &Wishes,
-    ground: Ground<'_>,
+    desired_changes: &DesiredChanges,
+    ground: PlanContext<'_>,
 ) -> Result<Explanations, ReadError> {
     let mut fixes = Fixes::new(ground);
     let mut found = Explanations::default();
@@ -153,7 +153,9 @@ pub(super) fn explain(
     let accepted = ground.folder.accept().ok();
     let mut texts = Texts::new(ground.tree);
     for one in &outcome.decisions {
-        let (Decision::Refused(refusal), Some(wish)) = (&one.decision, wishes.get(&one.id)) else {
+        let (Decision::Refused(refusal), Some(wish)) =
+            (&one.decision, desired_changes.get(&one.id))
+        else {
             continue;
         };
         let explanation = match accepted {
@@ -169,13 +171,13 @@ pub(super) fn explain(
 }
 
 fn explain_object(
-    (id, wish, refusal): (&ResourceId, &Wish, &Refusal),
+    (id, wish, refusal): (&ResourceId, &DesiredChange, &Refusal),
     folder: AcceptedFolder<'_>,
     texts: &mut Texts<'_>,
-    ground: Ground<'_>,
+    ground: PlanContext<'_>,
     fixes: &mut Fixes<'_>,
 ) -> Result<Explanation, ReadError> {
-    if let (Wish::Upsert(object), [made, ..]) = (wish, folder.made(id))
+    if let (DesiredChange::Upsert(object), [made, ..]) = (wish, folder.made(id))
         && !object.is_sensitive()
     {
         let asked = (object, refusal);
@@ -188,7 +190,7 @@ fn explain_object(
     };
     let held = document.and_then(|document| open.values.get(document.index));
     let compared = match (document, held, wish) {
-        (Some(document), Some(held), Wish::Upsert(object)) if !object.is_sensitive() => {
+        (Some(document), Some(held), DesiredChange::Upsert(object)) if !object.is_sensitive() => {
             let live = comparable(document, held, object, &ground.policy.defaults);
             Some((held, live))
         }
@@ -227,16 +229,16 @@ fn differences(case: &Case<'_>) -> Vec<Difference> {
         return Vec::new();
     };
     let is_secret = match case.wish {
-        Wish::Upsert(object) => object.is_sensitive(),
-        Wish::Remove(_) => return Vec::new(),
+        DesiredChange::Upsert(object) => object.is_sensitive(),
+        DesiredChange::Remove(_) => return Vec::new(),
     };
     if is_secret || document.encrypted {
         return vec![Difference {
             field: None,
             path: None,
             line: Some(document.line),
-            expected: Told::Withheld,
-            live: Told::Withheld,
+            expected: ShownValue::Withheld,
+            live: ShownValue::Withheld,
         }];
     }
     let Some((held, live)) = case.values else {
@@ -246,8 +248,8 @@ fn differences(case: &Case<'_>) -> Vec<Difference> {
         line: case.open.line_of(document.index, &gap.field),
         field: Some(gap.field.to_string()),
         path: None,
-        expected: Told::of(gap.held),
-        live: Told::of(gap.live),
+        expected: ShownValue::of(gap.held),
+        live: ShownValue::of(gap.live),
     };
     if case.refusal.code == RefusalCode::RenderDoesNotMatchLive {
         let tokens = divergences(held, live).into_iter().map(Gap::from);
@@ -268,7 +270,7 @@ fn differences(case: &Case<'_>) -> Vec<Difference> {
 
 /// Returns the version that the object was read in, where its document has another one.
 fn other_version(case: &Case<'_>) -> Option<String> {
-    let (Some(document), Wish::Upsert(object)) = (case.document, case.wish) else {
+    let (Some(document), DesiredChange::Upsert(object)) = (case.document, case.wish) else {
         return None;
     };
     let read = object.served().api_version();

@@ -11,7 +11,7 @@ use crate::plan::{FileContent, Intent, Mode};
 use crate::preview;
 
 /// What an explanation says, in words.
-struct Told {
+struct ShownValue {
     supplier: String,
     differences: Vec<String>,
     action: String,
@@ -21,11 +21,11 @@ struct Told {
     fixed: Option<FilesInMemory>,
 }
 
-fn told(files: &FilesInMemory, explanation: &Explanation) -> Told {
-    let word = |told: &super::Told| match told {
-        super::Told::Absent => "nothing".to_owned(),
-        super::Told::Value(value) => value.to_string(),
-        super::Told::Withheld => "(withheld)".to_owned(),
+fn told(files: &FilesInMemory, explanation: &Explanation) -> ShownValue {
+    let word = |told: &super::ShownValue| match told {
+        super::ShownValue::Absent => "nothing".to_owned(),
+        super::ShownValue::Value(value) => value.to_string(),
+        super::ShownValue::Withheld => "(withheld)".to_owned(),
     };
     let difference = |one: &Difference| {
         format!(
@@ -42,7 +42,7 @@ fn told(files: &FilesInMemory, explanation: &Explanation) -> Told {
         Some(Change::Setting { name, value }) => (None, Some((name, value))),
         None => (None, None),
     };
-    Told {
+    ShownValue {
         supplier: explanation
             .supplier
             .as_ref()
@@ -70,15 +70,19 @@ fn told(files: &FilesInMemory, explanation: &Explanation) -> Told {
 }
 
 /// Explains the one refused object; the plan is otherwise the preview, and the fix lands the object.
-fn explained(files: &FilesInMemory, wish: &Arc<DesiredObject>, policy: &Policy) -> Told {
-    let wishes = [upsert(wish)];
-    let mut outcome = plan(files, &wishes, policy, Mode::Explain);
+fn explained(files: &FilesInMemory, wish: &Arc<DesiredObject>, policy: &Policy) -> ShownValue {
+    let desired_changes = [upsert(wish)];
+    let mut outcome = plan(files, &desired_changes, policy, Mode::Explain);
     let explanations = std::mem::take(&mut outcome.explanations);
-    assert_eq!(outcome, plan(files, &wishes, policy, Mode::Preview), "e6");
+    assert_eq!(
+        outcome,
+        plan(files, &desired_changes, policy, Mode::Preview),
+        "e6"
+    );
     assert_eq!(outcome.refusals().count(), 1);
     let told = told(files, &explanations.objects[wish.id()]);
     if let Some(fixed) = &told.fixed {
-        let lands = plan(fixed, &wishes, policy, Mode::Apply);
+        let lands = plan(fixed, &desired_changes, policy, Mode::Apply);
         assert_eq!(lands.refusals().next(), None, "{}", told.diff);
     }
     told

@@ -56,9 +56,10 @@ impl<'a> Trial<'a> {
         policy: &Policy,
         wish: &Intent,
     ) -> Result<bool, ReadError> {
-        let wishes = std::slice::from_ref(wish);
+        let desired_changes = std::slice::from_ref(wish);
         let folder = &mut self.folder;
-        let outcome = super::super::plan(folder, tree, wishes, policy, Mode::Preview, None)?;
+        let outcome =
+            super::super::plan(folder, tree, desired_changes, policy, Mode::Preview, None)?;
         Ok(outcome.folder.is_accepted() && outcome.refusals().next().is_none())
     }
 

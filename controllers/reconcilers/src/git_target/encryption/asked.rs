@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use crds::GitTarget;
-use sealing::Recipient;
+use sops::Recipient;
 
-use super::Fault;
-use crate::place::Place;
+use super::EncryptionError;
+use crate::place::NamespacedName;
 
 /// What a target asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(super) struct Asked {
     /// Those that are written out.
     pub(super) recipients: BTreeSet<Recipient>,
     /// Where private keys are.
-    pub(super) secret: Option<Place>,
+    pub(super) secret: Option<NamespacedName>,
     /// Whether the public halves of those keys are recipients too.
     pub(super) extract: bool,
     /// Whether a key is made where there is none.
@@ -22,7 +22,10 @@ pub(super) struct Asked {
 }
 
 /// Reads what is asked for; `None` while encryption is not turned on.
-pub(super) fn read(place: &Place, target: &GitTarget) -> Result<Option<Asked>, Fault> {
+pub(super) fn read(
+    place: &NamespacedName,
+    target: &GitTarget,
+) -> Result<Option<Asked>, EncryptionError> {
     let Some(encryption) = &target.spec.encryption else {
         return Ok(None);
     };
@@ -40,15 +43,15 @@ pub(super) fn read(place: &Place, target: &GitTarget) -> Result<Option<Asked>, F
     let secret = encryption
         .secret_ref
         .as_ref()
-        .and_then(|reference| Place::named(place.namespace.as_str(), &reference.name));
+        .and_then(|reference| NamespacedName::named(place.namespace.as_str(), &reference.name));
     if make && !extract {
-        return Err(Fault::invalid(
+        return Err(EncryptionError::invalid(
             "spec.encryption.age.recipients.generateWhenMissing needs extractFromSecret: set it to true, or remove generateWhenMissing"
                 .to_owned(),
         ));
     }
     if extract && secret.is_none() {
-        return Err(Fault::invalid(
+        return Err(EncryptionError::invalid(
             "spec.encryption.age.recipients.extractFromSecret needs spec.encryption.secretRef: name the Secret with the age keys"
                 .to_owned(),
         ));
@@ -62,16 +65,18 @@ pub(super) fn read(place: &Place, target: &GitTarget) -> Result<Option<Asked>, F
     }))
 }
 
-fn parse<'a>(keys: impl Iterator<Item = &'a String>) -> Result<BTreeSet<Recipient>, Fault> {
+fn parse<'a>(
+    keys: impl Iterator<Item = &'a String>,
+) -> Result<BTreeSet<Recipient>, EncryptionError> {
     let mut recipients = BTreeSet::new();
     for (index, key) in keys.enumerate() {
         let key = key.trim();
         if key.is_empty() {
             continue;
         }
-        let recipient = key.parse().map_err(|error: sealing::InvalidRecipient| {
+        let recipient = key.parse().map_err(|error: sops::InvalidRecipient| {
             let field = format!("spec.encryption.age.recipients.publicKeys[{index}]");
-            Fault::invalid(format!("{field}: {error}"))
+            EncryptionError::invalid(format!("{field}: {error}"))
         })?;
         recipients.insert(recipient);
     }

@@ -6,14 +6,14 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, ResourceExt};
-use sealing::NewIdentity;
+use sops::NewIdentity;
 
-use super::Fault;
+use super::EncryptionError;
 use super::keys::{BACKUP_WARNING, REMOVE_AFTER_BACKUP};
 use crate::context::Context;
 use crate::convert::times;
 use crate::failure::Failure;
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// Tells people the public half of the key that was made. Never read: whoever writes it could choose whom
 /// secrets are encrypted for.
@@ -25,9 +25,9 @@ const INVALID: u16 = 422;
 /// Creates the Secret, or adds an entry to the one that is there, and returns it.
 pub(super) async fn make(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     secret: Option<Secret>,
-) -> Result<Result<Secret, Fault>, Failure> {
+) -> Result<Result<Secret, EncryptionError>, Failure> {
     let identity = NewIdentity::generate();
     let entry = format!("{}.agekey", times::compact_date(context.wall()));
     let api: Api<Secret> = context.api(place);
@@ -49,7 +49,7 @@ pub(super) async fn make(
             Ok(Ok(secret))
         }
         Err(kube::Error::Api(status)) if status.is_forbidden() || status.code == INVALID => {
-            Ok(Err(Fault::invalid(format!(
+            Ok(Err(EncryptionError::invalid(format!(
                 "no age key can be made in Secret {place}: {}; allow it, or create the Secret yourself",
                 status.message
             ))))
@@ -58,7 +58,7 @@ pub(super) async fn make(
     }
 }
 
-fn new_secret(place: &Place) -> Secret {
+fn new_secret(place: &NamespacedName) -> Secret {
     Secret {
         metadata: ObjectMeta {
             name: Some(place.name.to_string()),

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use policy::EncryptionProblem;
-use sealing::{Identities, Recipient};
+use sops::{Identities, Recipient};
 
-use super::Fault;
+use super::EncryptionError;
 use super::asked::Asked;
-use crate::place::Place;
+use crate::place::NamespacedName;
 
 /// How entries with private keys end.
 const SUFFIX: &str = ".agekey";
@@ -35,11 +35,11 @@ pub(super) enum Found {
     /// No key, and one may be made.
     NoKey,
     /// Something that a person has to change.
-    Faulty(Fault),
+    Faulty(EncryptionError),
 }
 
 /// Returns the keys of a target that names no Secret.
-pub(super) fn without_secret(asked: &Asked) -> Result<Keys, Fault> {
+pub(super) fn without_secret(asked: &Asked) -> Result<Keys, EncryptionError> {
     let keys = Keys {
         recipients: asked.recipients.clone(),
         identities: Identities::default(),
@@ -49,18 +49,18 @@ pub(super) fn without_secret(asked: &Asked) -> Result<Keys, Fault> {
 }
 
 /// Reads the keys of a target's Secret.
-pub(super) fn read(asked: &Asked, place: &Place, secret: Option<&Secret>) -> Found {
+pub(super) fn read(asked: &Asked, place: &NamespacedName, secret: Option<&Secret>) -> Found {
     let Some(secret) = secret else {
         return match asked {
             Asked { make: true, .. } => Found::NoKey,
-            Asked { extract: true, .. } => Found::Faulty(Fault {
+            Asked { extract: true, .. } => Found::Faulty(EncryptionError {
                 kind: EncryptionProblem::SecretCreateDisabled,
                 message: format!(
                     "Secret {place} does not exist, and generateWhenMissing is not set; create it with an entry \
                      that ends in {SUFFIX}, or set spec.encryption.age.recipients.generateWhenMissing"
                 ),
             }),
-            _ => Found::Faulty(Fault {
+            _ => Found::Faulty(EncryptionError {
                 kind: EncryptionProblem::MissingSecret,
                 message: format!(
                     "Secret {place} does not exist; create it with an entry that ends in {SUFFIX}, or remove \
@@ -77,7 +77,7 @@ pub(super) fn read(asked: &Asked, place: &Place, secret: Option<&Secret>) -> Fou
         return Found::NoKey;
     }
     if identities.is_empty() && asked.extract {
-        return Found::Faulty(Fault::invalid(format!(
+        return Found::Faulty(EncryptionError::invalid(format!(
             "Secret {place} has no entry that ends in {SUFFIX}; add one with an age private key, or set \
              spec.encryption.age.recipients.generateWhenMissing"
         )));
@@ -97,12 +97,12 @@ pub(super) fn read(asked: &Asked, place: &Place, secret: Option<&Secret>) -> Fou
     }
 }
 
-fn identities(place: &Place, secret: &Secret) -> Result<Identities, Fault> {
+fn identities(place: &NamespacedName, secret: &Secret) -> Result<Identities, EncryptionError> {
     let mut all = Identities::default();
     let entries = secret.data.iter().flatten();
     for (name, content) in entries.filter(|(name, _)| name.ends_with(SUFFIX)) {
         let wrong = |problem: String| {
-            Fault::invalid(format!(
+            EncryptionError::invalid(format!(
                 "Secret {place}, entry {name}: {problem}; correct the entry"
             ))
         };
@@ -113,7 +113,7 @@ fn identities(place: &Place, secret: &Secret) -> Result<Identities, Fault> {
     Ok(all)
 }
 
-fn reminder(place: &Place, secret: &Secret) -> Option<String> {
+fn reminder(place: &NamespacedName, secret: &Secret) -> Option<String> {
     secret.annotations().get(BACKUP_WARNING)?;
     Some(format!(
         "Secret {place} holds the only copy of an age private key; without it nothing in Git can be decrypted. \
@@ -122,9 +122,9 @@ fn reminder(place: &Place, secret: &Secret) -> Option<String> {
 }
 
 impl Keys {
-    fn or_nobody(self) -> Result<Self, Fault> {
+    fn or_nobody(self) -> Result<Self, EncryptionError> {
         if self.recipients.is_empty() {
-            return Err(Fault::invalid(
+            return Err(EncryptionError::invalid(
                 "spec.encryption names no recipient; list age public keys in age.recipients.publicKeys, or set \
                  extractFromSecret"
                     .to_owned(),

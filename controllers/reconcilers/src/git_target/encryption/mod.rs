@@ -18,8 +18,8 @@ use self::asked::Asked;
 use self::keys::{Found, Keys};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::fingerprint_key::KeyFault;
-use crate::place::{Place, is_leaving};
+use crate::fingerprint_key::KeyError;
+use crate::place::{NamespacedName, is_leaving};
 
 /// What is known of a target's encryption.
 #[derive(Debug, Clone)]
@@ -34,7 +34,7 @@ pub(super) struct Prepared {
 
 /// Why sensitive objects cannot be encrypted. The text shows no key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Fault {
+struct EncryptionError {
     kind: EncryptionProblem,
     message: String,
 }
@@ -64,7 +64,7 @@ impl Prepared {
         }
     }
 
-    fn faulty(fault: Fault) -> Self {
+    fn faulty(fault: EncryptionError) -> Self {
         Self {
             gate: EncryptionGate::Problem {
                 kind: fault.kind,
@@ -79,7 +79,7 @@ impl Prepared {
 /// Reads the keys, and makes what is missing and may be made.
 pub(super) async fn prepare(
     context: &Context,
-    place: &Place,
+    place: &NamespacedName,
     target: &GitTarget,
 ) -> Result<Prepared, Failure> {
     let asked = match asked::read(place, target) {
@@ -98,10 +98,10 @@ pub(super) async fn prepare(
     let own = &context.settings.namespace;
     let fingerprint_key = match context.fingerprint_key.get(&context.client, own).await {
         Ok(key) => key,
-        Err(KeyFault::Unusable(problem)) => {
-            return Ok(Prepared::faulty(Fault::invalid(problem)));
+        Err(KeyError::Unusable(problem)) => {
+            return Ok(Prepared::faulty(EncryptionError::invalid(problem)));
         }
-        Err(KeyFault::Api(failure)) => return Err(failure),
+        Err(KeyError::Api(failure)) => return Err(failure),
     };
     let stamp = keys.stamp();
     let gate = EncryptionGate::Ready {
@@ -121,14 +121,17 @@ pub(super) async fn prepare(
 }
 
 /// Reads the target's Secret; one without a key gets one where the target says so.
-async fn find_keys(context: &Context, asked: &Asked) -> Result<Result<Keys, Fault>, Failure> {
+async fn find_keys(
+    context: &Context,
+    asked: &Asked,
+) -> Result<Result<Keys, EncryptionError>, Failure> {
     let Some(secret_place) = &asked.secret else {
         return Ok(keys::without_secret(asked));
     };
     let secret = match context.secret(secret_place).await {
         Ok(secret) => secret,
         Err(failure) if failure.is_forbidden() => {
-            return Ok(Err(Fault::invalid(format!(
+            return Ok(Err(EncryptionError::invalid(format!(
                 "Secret {secret_place} cannot be read: the operator may not; give it get on Secrets in the namespace"
             ))));
         }
@@ -141,7 +144,7 @@ async fn find_keys(context: &Context, asked: &Asked) -> Result<Result<Keys, Faul
             Ok(made) => match keys::read(asked, secret_place, Some(&made)) {
                 Found::Keys(keys) => Ok(Ok(*keys)),
                 Found::Faulty(fault) => Ok(Err(fault)),
-                Found::NoKey => Ok(Err(Fault::invalid(format!(
+                Found::NoKey => Ok(Err(EncryptionError::invalid(format!(
                     "a key was made in Secret {secret_place} and is not in it; look at what changes the Secret"
                 )))),
             },
@@ -150,7 +153,7 @@ async fn find_keys(context: &Context, asked: &Asked) -> Result<Result<Keys, Faul
     }
 }
 
-impl Fault {
+impl EncryptionError {
     fn invalid(message: String) -> Self {
         Self {
             kind: EncryptionProblem::InvalidConfig,

@@ -4,15 +4,15 @@ use crds::GitTarget;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use policy::EncryptionProblem;
-use sealing::NewIdentity;
 use serde_json::{Value, json};
+use sops::NewIdentity;
 
-use super::Fault;
+use super::EncryptionError;
 use super::asked::{self, Asked};
 use super::keys::{self, Found, Keys};
 use crate::fixtures::{object, place};
 
-fn asked(encryption: Value) -> Result<Option<Asked>, Fault> {
+fn asked(encryption: Value) -> Result<Option<Asked>, EncryptionError> {
     let spec = json!({
         "gitBranchRef": {"name": "live"}, "path": "apps",
         "kubeProviderRef": {"name": "local"}, "encryption": encryption,

@@ -16,7 +16,7 @@ pub(crate) mod text;
 
 use std::collections::BTreeMap;
 
-use manifests::plan::{FileContent, FolderVerdict, Mode, Outcome, Sealing};
+use manifests::plan::{EncryptionContext, FileContent, FolderVerdict, Mode, Outcome};
 use manifests::{Decision, Folder, Intent};
 use model::{FilesInMemory, RefusalCode, RepoPath, ResourceId};
 use serde_json::Value;
@@ -113,14 +113,21 @@ fn plan(
 ) -> Result<Outcome, String> {
     let encryption = keyring::encryption(case.keys);
     let mut random = keyring::random(1);
-    let sealing = encryption.as_ref().map(|encryption| Sealing {
+    let encryption_context = encryption.as_ref().map(|encryption| EncryptionContext {
         encryption,
         random: &mut random,
         now: keyring::NOW,
     });
     let folder = known.get_or_insert_with(|| Folder::new(case.policy.folder.clone()));
-    manifests::plan(folder, files.tree(), intents, &case.policy, mode, sealing)
-        .map_err(|error| error.to_string())
+    manifests::plan(
+        folder,
+        files.tree(),
+        intents,
+        &case.policy,
+        mode,
+        encryption_context,
+    )
+    .map_err(|error| error.to_string())
 }
 
 /// Applies the edits, as a commit would.
@@ -133,7 +140,7 @@ fn committed(before: &FilesInMemory, outcome: &Outcome) -> Result<FilesInMemory,
         }
         match &edit.content {
             FileContent::Plain(bytes) => after.put(&edit.path, bytes.as_slice()),
-            FileContent::Sealed(bytes) => after.put(&edit.path, bytes.as_bytes()),
+            FileContent::Encrypted(bytes) => after.put(&edit.path, bytes.as_bytes()),
             FileContent::Removed => after.remove(&edit.path),
         }
     }
@@ -215,7 +222,7 @@ fn file(
         Some(After::There) => new.map(drop).ok_or_else(|| "it is missing".to_owned()),
         Some(After::Gone) if new.is_none() => Ok(()),
         Some(After::Gone) => Err("it is still there".to_owned()),
-        Some(After::Sealed(value)) => {
+        Some(After::Encrypted(value)) => {
             if refused.contains(&id_of(value)) {
                 return (old == new)
                     .then_some(())
@@ -306,7 +313,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::dice::Dice;
+    use crate::rng::Rng;
     use crate::rows::case::{Draft, Sheet, path};
     use crate::rows::objects::TEAM;
 
@@ -322,8 +329,8 @@ data:
 
     /// A ConfigMap whose first value changes; `wrong` makes the case say something else than what comes of it.
     fn judged(wrong: impl Fn(&mut Case)) -> Result<Looked, String> {
-        let mut dice = Dice::new(1);
-        let mut draft = Draft::new(&mut dice);
+        let mut rng = Rng::new(1);
+        let mut draft = Draft::new(&mut rng);
         let value = |one: &str| {
             json!({
                 "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "namespace": TEAM},

@@ -7,7 +7,7 @@ use super::measure::{follow, lines};
 use super::text::{Cut, Piece, cut, distance, is_crlf, is_idle};
 use super::{Looked, Question, form, text_of};
 use crate::rows::case::{Case, Page};
-use crate::rows::hand::{Remark, Step, is_plain, step_to};
+use crate::rows::hand::{Comment, Step, is_plain, step_to};
 
 /// So many lines may change beside those that a change needs: braces that open, a dash that moves up.
 const SLACK: usize = 4;
@@ -73,7 +73,7 @@ pub(super) fn compare(
         wanted: Vec::new(),
     };
     for (index, (page, piece)) in left.iter().zip(&new.documents).enumerate() {
-        let places = Places {
+        let places = FieldLines {
             is_first: index == 0,
             is_last: index + 1 == left.len(),
             old_count: old.documents.len(),
@@ -83,13 +83,13 @@ pub(super) fn compare(
             Page::Edited(at, value) => {
                 question.wanted.push((index, value.clone()));
                 let key = (path.clone(), *at);
-                let remarks = case.remarks.get(&key).map_or(&[][..], Vec::as_slice);
+                let comments = case.comments.get(&key).map_or(&[][..], Vec::as_slice);
                 let held = case.values.get(&key).unwrap_or(&Value::Null);
                 let spread = case.spread.get(&key).copied().unwrap_or(1);
                 let change = Change {
                     held,
                     wanted: value,
-                    remarks,
+                    comments,
                     spread,
                 };
                 edited(&old.documents[*at], piece, change, places)
@@ -127,7 +127,7 @@ fn without_header(old: &Cut<'_>, after: &str) -> Result<String, String> {
 
 /// Where a document stands.
 #[derive(Clone, Copy)]
-struct Places {
+struct FieldLines {
     is_first: bool,
     is_last: bool,
     old_count: usize,
@@ -168,11 +168,11 @@ fn same_but_end(a: &str, b: &str) -> bool {
         && a.len().abs_diff(b.len()) <= 2
 }
 
-fn same_separator(old: &Piece<'_>, new: &Piece<'_>, places: Places) -> bool {
+fn same_separator(old: &Piece<'_>, new: &Piece<'_>, places: FieldLines) -> bool {
     old.separator == new.separator || (places.is_first && new.separator.is_empty())
 }
 
-fn kept(old: &Piece<'_>, at: usize, new: &Piece<'_>, places: Places) -> Result<(), String> {
+fn kept(old: &Piece<'_>, at: usize, new: &Piece<'_>, places: FieldLines) -> Result<(), String> {
     let was_last = at + 1 == places.old_count;
     let same = if was_last == places.is_last {
         old.body == new.body
@@ -193,7 +193,7 @@ fn kept(old: &Piece<'_>, at: usize, new: &Piece<'_>, places: Places) -> Result<(
 struct Change<'c> {
     held: &'c Value,
     wanted: &'c Value,
-    remarks: &'c [Remark],
+    comments: &'c [Comment],
     spread: usize,
 }
 
@@ -201,14 +201,14 @@ fn edited(
     old: &Piece<'_>,
     new: &Piece<'_>,
     change: Change<'_>,
-    places: Places,
+    places: FieldLines,
 ) -> Result<(), String> {
     let Change { held, wanted, .. } = change;
     if !same_separator(old, new, places) {
         return Err("its separator changes".to_owned());
     }
     let mut lost = 0;
-    for remark in change.remarks {
+    for remark in change.comments {
         match new.body.matches(&remark.text).count() {
             0 if must_stay(remark, held, wanted) => {
                 return Err(format!("{:?} is lost", remark.text));
@@ -236,7 +236,7 @@ fn edited(
 
 /// A remark in a line of its own stays as long as anything of what it stands among does; one behind a value goes
 /// with it.
-fn must_stay(remark: &Remark, held: &Value, wanted: &Value) -> bool {
+fn must_stay(remark: &Comment, held: &Value, wanted: &Value) -> bool {
     let (Some(old), Some(new)) = (follow(held, &remark.at), follow(wanted, &remark.at)) else {
         return false;
     };
@@ -273,7 +273,7 @@ fn spellings(number: &serde_json::Number) -> Vec<String> {
 
 /// A remark behind a value stays in the line of the value.
 fn in_its_place(
-    remark: &Remark,
+    remark: &Comment,
     old: &Piece<'_>,
     new: &Piece<'_>,
     held: &Value,
@@ -312,7 +312,7 @@ fn in_its_place(
 }
 
 /// A new document is read alike by a reader of YAML 1.2, and stands behind one plain separator.
-fn written(piece: &Piece<'_>, wanted: &Value, places: Places) -> Result<(), String> {
+fn written(piece: &Piece<'_>, wanted: &Value, places: FieldLines) -> Result<(), String> {
     let separator = piece.separator.trim_end();
     if separator != if places.is_first { "" } else { "---" } {
         return Err(format!("it stands behind {separator:?}"));

@@ -103,7 +103,7 @@ fn preview(
         return Err(format!("e-6: {diff} shows other files than {edited:?}"));
     }
     for edit in &outcome.edits {
-        let hidden = edit.held_secret || matches!(edit.content, FileContent::Sealed(_));
+        let hidden = edit.held_secret || matches!(edit.content, FileContent::Encrypted(_));
         let right = match &shown[&edit.path] {
             Shown::Hidden => hidden,
             Shown::Text(text) => !hidden && *text == text_of(after, &edit.path),

@@ -156,16 +156,23 @@ fn ro_6_a_render_that_is_as_wanted_needs_no_edit() {
 fn ns_5_an_object_that_the_build_puts_nowhere_is_found() {
     let tree = tree_of(&own(""));
     let app = FolderPath::new("app").unwrap();
-    let mut wishes = wishes(&tree, &[("web", REPLICAS, json!(2))]);
-    wishes[0].object.namespace = Some("shop".to_owned());
-    wishes[0].wanted["metadata"]["namespace"] = json!("shop");
-    let of = |wishes: &[Wish], tree: &FilesInMemory| {
-        change(tree.tree(), &app, &app, wishes, &mut Cache::default()).unwrap()
+    let mut desired_changes = desired_changes(&tree, &[("web", REPLICAS, json!(2))]);
+    desired_changes[0].object.namespace = Some("shop".to_owned());
+    desired_changes[0].wanted["metadata"]["namespace"] = json!("shop");
+    let of = |desired_changes: &[DesiredChange], tree: &FilesInMemory| {
+        change(
+            tree.tree(),
+            &app,
+            &app,
+            desired_changes,
+            &mut Cache::default(),
+        )
+        .unwrap()
     };
-    assert_eq!(of(&wishes, &tree).files.len(), 1);
+    assert_eq!(of(&desired_changes, &tree).files.len(), 1);
     let elsewhere = tree_of(&own("namespace: elsewhere\n"));
     assert_eq!(
-        told(&of(&wishes, &elsewhere)),
+        told(&of(&desired_changes, &elsewhere)),
         ["web: kustomize-render-refused app/kustomization.yaml"]
     );
 }
@@ -178,10 +185,21 @@ fn ns_8_an_object_of_no_namespace_is_found_in_the_one_that_kustomize_gives_it() 
             .to_owned();
     let tree = tree_of(&files);
     let app = FolderPath::new("app").unwrap();
-    let mut wishes = wishes(&tree, &[("web", "/spec/size", json!(2))]);
-    wishes[0].object.namespace = None;
-    put(&mut wishes[0].wanted, "/metadata/namespace", &Value::Null);
-    let changed = change(tree.tree(), &app, &app, &wishes, &mut Cache::default()).unwrap();
+    let mut desired_changes = desired_changes(&tree, &[("web", "/spec/size", json!(2))]);
+    desired_changes[0].object.namespace = None;
+    put(
+        &mut desired_changes[0].wanted,
+        "/metadata/namespace",
+        &Value::Null,
+    );
+    let changed = change(
+        tree.tree(),
+        &app,
+        &app,
+        &desired_changes,
+        &mut Cache::default(),
+    )
+    .unwrap();
     assert_eq!(
         difference(&files, &changed),
         ["d.yaml -spec: {size: 1}", "d.yaml +spec: {size: 2}"]

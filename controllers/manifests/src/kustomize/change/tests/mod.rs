@@ -52,9 +52,9 @@ fn tree_of(files: &Folder<'_>) -> FilesInMemory {
 /// A change of one object: its name, the way to a value as a JSON pointer, and the value; `null` takes it away.
 type Set<'s> = (&'s str, &'s str, Value);
 
-fn wishes(files: &FilesInMemory, sets: &[Set<'_>]) -> Vec<Wish> {
+fn desired_changes(files: &FilesInMemory, sets: &[Set<'_>]) -> Vec<DesiredChange> {
     let render = build(files.tree(), &FolderPath::new("app").unwrap()).unwrap();
-    let mut wishes: Vec<Wish> = Vec::new();
+    let mut desired_changes: Vec<DesiredChange> = Vec::new();
     for (name, pointer, value) in sets {
         let object = render
             .objects
@@ -68,21 +68,21 @@ fn wishes(files: &FilesInMemory, sets: &[Set<'_>]) -> Vec<Wish> {
             namespace: object.namespace().map(str::to_owned),
             name: (*name).to_owned(),
         };
-        let known = wishes.iter_mut().find(|wish| wish.object == key);
+        let known = desired_changes.iter_mut().find(|wish| wish.object == key);
         let wanted = match known {
             Some(wish) => &mut wish.wanted,
             None => {
-                wishes.push(Wish {
+                desired_changes.push(DesiredChange {
                     object: key,
                     wanted: object.node.to_value(),
                     names_namespace: None,
                 });
-                &mut wishes.last_mut().unwrap().wanted
+                &mut desired_changes.last_mut().unwrap().wanted
             }
         };
         put(wanted, pointer, value);
     }
-    wishes
+    desired_changes
 }
 
 fn put(value: &mut Value, pointer: &str, to: &Value) {
@@ -103,8 +103,15 @@ fn put(value: &mut Value, pointer: &str, to: &Value) {
 fn changed(files: &Folder<'_>, sets: &[Set<'_>]) -> Changed {
     let tree = tree_of(files);
     let app = FolderPath::new("app").unwrap();
-    let wishes = wishes(&tree, sets);
-    change(tree.tree(), &app, &app, &wishes, &mut Cache::default()).unwrap()
+    let desired_changes = desired_changes(&tree, sets);
+    change(
+        tree.tree(),
+        &app,
+        &app,
+        &desired_changes,
+        &mut Cache::default(),
+    )
+    .unwrap()
 }
 
 /// Returns the lines that a change takes away and brings, as `file -old` and `file +new`.

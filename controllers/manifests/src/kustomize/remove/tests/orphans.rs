@@ -59,7 +59,7 @@ metadata: {name: own}
 ";
 
 /// Says which entries would be for nothing: `path:line what`.
-fn found(known: &Known, going: &[Going<'_>]) -> Vec<String> {
+fn found(known: &Known, going: &[RemovedObject<'_>]) -> Vec<String> {
     let orphans = orphans(&known.render, &known.graph, &app(), going);
     let orphans = orphans.iter().map(|orphan| {
         let what = match &orphan.entry {
@@ -82,22 +82,25 @@ fn dl_13_entries_for_nothing_else_are_found() {
     );
     let own = object("Deployment own");
     let app = "app/kustomization.yaml";
-    assert_eq!(found(&known, &[Going::Patched(web)]), [""; 0]);
+    assert_eq!(found(&known, &[RemovedObject::Patched(web)]), [""; 0]);
     assert_eq!(
-        found(&known, &[Going::Patched(web), Going::Patched(set)]),
+        found(
+            &known,
+            &[RemovedObject::Patched(web), RemovedObject::Patched(set)]
+        ),
         [format!("{app}:10 web")]
     );
     assert_eq!(
-        found(&known, &[Going::Patched(shop)]),
+        found(&known, &[RemovedObject::Patched(shop)]),
         [format!("{app}:8 shop")]
     );
     // A patch comes behind all others, and behind the counts of what is below.
     assert_eq!(
-        found(&known, &[Going::Patched(own)]),
+        found(&known, &[RemovedObject::Patched(own)]),
         [format!("{app}:12 own")]
     );
     assert_eq!(
-        found(&known, &[Going::Source(own)]),
+        found(&known, &[RemovedObject::Source(own)]),
         [
             format!("{app}:15 app/own.yaml"),
             format!("{app}:12 own"),
@@ -110,7 +113,12 @@ fn dl_13_entries_for_nothing_else_are_found() {
 fn dp_9_d55_a_count_goes_with_its_last_workload_and_an_image_never_does() {
     let known = Known::of(FOLDER);
     let shop = known.object("Deployment shop");
-    let found = orphans(&known.render, &known.graph, &app(), &[Going::Patched(shop)]);
+    let found = orphans(
+        &known.render,
+        &known.graph,
+        &app(),
+        &[RemovedObject::Patched(shop)],
+    );
     let mut removed = known.inherited(&["Deployment shop"]);
     let after = known.with(&removed.files);
     assert!(
@@ -132,7 +140,12 @@ fn dp_9_d55_a_count_goes_with_its_last_workload_and_an_image_never_does() {
 fn dl_13_a_patch_for_nothing_else_keeps_its_object() {
     let known = Known::of(FOLDER);
     let own = known.object("Deployment own");
-    let found = orphans(&known.render, &known.graph, &app(), &[Going::Source(own)]);
+    let found = orphans(
+        &known.render,
+        &known.graph,
+        &app(),
+        &[RemovedObject::Source(own)],
+    );
     let refusal = without_orphans(known.files.tree(), &app(), &found).unwrap();
     let refusal = refusal.unwrap_err();
     assert_eq!(refusal.issue, Some(IssueKind::OrphansBuildEntry));
@@ -146,7 +159,12 @@ fn dl_13_a_patch_for_nothing_else_keeps_its_object() {
     let twin = FOLDER.replace("  - path: own.yaml\n", "");
     let known = Known::of(&twin);
     let own = known.object("Deployment own");
-    let found = orphans(&known.render, &known.graph, &app(), &[Going::Source(own)]);
+    let found = orphans(
+        &known.render,
+        &known.graph,
+        &app(),
+        &[RemovedObject::Source(own)],
+    );
     let cleaned = without_orphans(known.files.tree(), &app(), &found).unwrap();
     let files = ["app/below/kustomization.yaml", "app/kustomization.yaml"];
     assert_eq!(names(&cleaned.unwrap()), files);
@@ -170,7 +188,7 @@ replicas:
     );
     let other = FolderPath::new("other").unwrap();
     let render = build(known.files.tree(), &other).unwrap();
-    let going = [Going::Source(&render.objects[0])];
+    let going = [RemovedObject::Source(&render.objects[0])];
     let found = orphans(&render, &known.graph, &other, &going);
     let refusal = without_orphans(known.files.tree(), &app(), &found).unwrap();
     assert_eq!(

@@ -1,0 +1,250 @@
+//! Sensitive objects: compared with what their document holds, and sealed where it is something else.
+//!
+//! Whatever is here in plaintext goes to `sops` and nowhere else; what comes back are [`EncryptedBytes`], the only
+//! content that a sensitive document can have.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use model::{DesiredObject, Millis, RepoPath, ResourceId};
+use serde_json::{Map, Value};
+use sops::{
+    ConfigError, Creation, EncryptError, EncryptedBytes, EncryptedDocument, Encryptor,
+    FingerprintKey, FingerprintMatch, Identities, Layout, OpenError, RandomSource, Recipient,
+    SopsConfig, sops_config,
+};
+
+use super::defaults::Defaults;
+use super::outcome::EncryptReason;
+use super::sensitive::{self, Token};
+use super::wanted::without_namespace;
+use crate::yaml;
+
+/// For whom a target's sensitive objects are encrypted, and what opens them again.
+#[derive(Clone, Default)]
+pub struct Encryption {
+    /// Whom new files are sealed for, unless the repository has a rule of its own.
+    pub recipients: BTreeSet<Recipient>,
+    /// The private keys at hand.
+    pub identities: Arc<Identities>,
+    /// What tells without a private key whether a document must be written again.
+    pub fingerprint_key: Option<FingerprintKey>,
+}
+
+/// What sealing needs beside the objects.
+pub struct EncryptionContext<'a> {
+    /// For whom.
+    pub encryption: &'a Encryption,
+    /// Gives data keys, initialisation vectors and salts.
+    pub random: &'a mut dyn RandomSource,
+    /// The time that files state as their last change, in milliseconds since 1970 UTC.
+    pub now: Millis,
+}
+
+/// What a sealed document is to become.
+pub(super) enum Encrypted {
+    /// It holds that already.
+    Unchanged,
+    /// These bytes, for this reason.
+    New(EncryptedBytes, EncryptReason),
+    /// Nothing, because this token would be written over.
+    Diverged(Token),
+}
+
+/// Why an object is not sealed.
+pub(super) struct NotEncrypted {
+    pub(super) message: String,
+    pub(super) remedy: &'static str,
+    /// The configuration of SOPS, where that is the cause.
+    pub(super) config: Option<RepoPath>,
+}
+
+/// A sealed document and how its target writes it.
+pub(super) struct Held<'a> {
+    pub(super) text: &'a str,
+    /// What the text says without a key.
+    pub(super) value: &'a Value,
+    pub(super) has_namespace: bool,
+    /// Whether the namespace goes when the document is written for another reason (D54).
+    pub(super) loses_namespace: bool,
+    pub(super) defaults: &'a Defaults,
+}
+
+/// Writes sealed documents the way every document of ours is written.
+struct YamlLayout;
+
+impl Layout for YamlLayout {
+    fn write(&self, mapping: &Map<String, Value>) -> String {
+        yaml::canonical(mapping)
+    }
+
+    fn edit(&self, text: &str, value: &Value) -> Option<String> {
+        yaml::edit(text, &[(0, value)]).ok()
+    }
+}
+
+impl EncryptionContext<'_> {
+    fn encryptor(&mut self) -> Encryptor<'_> {
+        Encryptor {
+            layout: &YamlLayout,
+            random: self.random,
+            now: self.now,
+            fingerprint_key: self.encryption.fingerprint_key.as_ref(),
+        }
+    }
+
+    /// Seals an object that has no document yet. `config` is the nearest configuration of SOPS.
+    pub(super) fn create(
+        &mut self,
+        object: &DesiredObject,
+        value: &Map<String, Value>,
+        path: &RepoPath,
+        config: Option<(&RepoPath, &str)>,
+    ) -> Result<EncryptedBytes, NotEncrypted> {
+        let creation = match config {
+            Some((at, text)) => SopsConfig::read(at, text)
+                .and_then(|config| config.creation(path, &self.encryption.recipients))?,
+            None => Creation::for_recipients(self.encryption.recipients.clone()),
+        };
+        Ok(self
+            .encryptor()
+            .new_document(object.id(), value, &creation)?)
+    }
+
+    /// Brings a sealed document to its object's state. With a private key what stays keeps its ciphertext; without
+    /// one the document is sealed anew, unless its fingerprint says that nothing changed (D22c).
+    pub(super) fn update(
+        &mut self,
+        object: &DesiredObject,
+        held: &Held<'_>,
+    ) -> Result<Encrypted, NotEncrypted> {
+        let id = object.id();
+        let document = EncryptedDocument::read(held.text).map_err(|error| NotEncrypted {
+            message: error.to_string(),
+            remedy: error.remedy(),
+            config: None,
+        })?;
+        if !document.is_whole() {
+            // A merge by hand: sealing it again would hide that somebody has to decide.
+            return Err(OpenError::MacMismatch.into());
+        }
+        let closed = sensitive::wanted_closed(held.value, object, held.defaults);
+        let closed = spelled(closed, held.has_namespace);
+        let key = self.encryption.fingerprint_key.as_ref();
+        let occupant = key.map(|key| document.fingerprint_match(id, &closed, key));
+        if occupant == Some(FingerprintMatch::Unchanged) {
+            return Ok(Encrypted::Unchanged);
+        }
+        let open = match document.open(&self.encryption.identities) {
+            Ok(open) => Some(open),
+            Err(OpenError::NoIdentity) => None,
+            Err(error) => return Err(error.into()),
+        };
+        let (before, after) = match &open {
+            Some(open) => {
+                let before = Value::Object(open.plaintext().expose().clone());
+                let after = sensitive::wanted_open(&before, object, held.defaults);
+                let after = Value::Object(spelled(after, held.has_namespace));
+                if yaml::same(&before, &after) {
+                    open.check_rule(id).map_err(EncryptError::from)?;
+                    return Ok(Encrypted::Unchanged);
+                }
+                (before, after)
+            }
+            None => (held.value.clone(), Value::Object(closed)),
+        };
+        if let Some(token) = sensitive::lost_tokens(&before, &after).next() {
+            return Ok(Encrypted::Diverged(token));
+        }
+        check_version(&before, object)?;
+        let after = spelled(after, !held.loses_namespace);
+        if let Some(open) = open {
+            let encrypted = self.encryptor().change(id, &open, &after)?;
+            return Ok(encrypted.map_or(Encrypted::Unchanged, |new| {
+                Encrypted::New(new, EncryptReason::Changed)
+            }));
+        }
+        let reason = match occupant {
+            Some(FingerprintMatch::Changed) => EncryptReason::Changed,
+            Some(FingerprintMatch::Unchanged | FingerprintMatch::Unknown) | None => {
+                EncryptReason::Unproven
+            }
+        };
+        let encrypted = self.encryptor().rewrite(id, &document, &after)?;
+        Ok(Encrypted::New(encrypted, reason))
+    }
+}
+
+/// Refuses to write an object into a document of another version (D58).
+fn check_version(document: &Value, object: &DesiredObject) -> Result<(), NotEncrypted> {
+    let version = object.served().api_version();
+    if document["apiVersion"].as_str() == Some(&*version) {
+        return Ok(());
+    }
+    Err(NotEncrypted {
+        message: format!("its document has another version than {version}, in which it was read"),
+        remedy: "write the document in the version that the cluster prefers",
+        config: None,
+    })
+}
+
+/// Returns the fields of an object, with its namespace or without.
+fn spelled(value: Value, has_namespace: bool) -> Map<String, Value> {
+    let value = if has_namespace {
+        value
+    } else {
+        without_namespace(value)
+    };
+    match value {
+        Value::Object(map) => map,
+        _ => Map::new(),
+    }
+}
+
+/// Returns where a configuration of SOPS for the file may stand, the nearest first.
+pub(super) fn config_paths(path: &RepoPath) -> Vec<RepoPath> {
+    sops_config::config_paths(path)
+}
+
+impl From<OpenError> for NotEncrypted {
+    fn from(error: OpenError) -> Self {
+        Self {
+            message: error.to_string(),
+            remedy: error.remedy(),
+            config: None,
+        }
+    }
+}
+
+impl From<EncryptError> for NotEncrypted {
+    fn from(error: EncryptError) -> Self {
+        Self {
+            message: error.to_string(),
+            remedy: error.remedy(),
+            config: None,
+        }
+    }
+}
+
+impl From<ConfigError> for NotEncrypted {
+    fn from(error: ConfigError) -> Self {
+        Self {
+            message: error.to_string(),
+            remedy: error.remedy(),
+            config: Some(error.path().clone()),
+        }
+    }
+}
+
+impl fmt::Debug for Encryption {
+    /// Shows nothing of the keys.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Encryption({} recipients)", self.recipients.len())
+    }
+}
+
+/// Says whose object a message is about.
+pub(super) fn about(id: &ResourceId, not_encrypted: &NotEncrypted) -> String {
+    format!("{id} cannot be encrypted: {}", not_encrypted.message)
+}

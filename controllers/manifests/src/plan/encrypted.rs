@@ -1,0 +1,269 @@
+//! Sensitive objects: their documents are compared and sealed, and never written in plain text.
+
+use model::{DesiredObject, Location, ReadError, Refusal, RepoPath, ResourceId};
+use serde_json::Value;
+
+use super::edits::Addition;
+use super::encrypt::{self, Encrypted, Held};
+use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, FileEdit};
+use super::planner::{Planner, is_refused};
+use super::refuse;
+use super::sensitive::{self, Token};
+use super::texts::OpenFile;
+use crate::folder::{Document, Made};
+use crate::kustomize::change::supplied;
+use crate::kustomize::supplier::{Supply, SupplyKind, additions};
+use crate::yaml::{self, FieldPath};
+
+impl Planner<'_, '_> {
+    /// Compares a sensitive object with its encrypted document, and seals it anew where they differ (SE-3).
+    pub(super) fn match_encrypted(
+        &mut self,
+        id: &ResourceId,
+        document: &Document,
+        object: &DesiredObject,
+    ) -> Result<Decision, ReadError> {
+        let open = self.texts.open(&document.path)?;
+        let (Some(text), Some(encryption_context)) =
+            (open.text.as_deref(), &mut self.encryption_context)
+        else {
+            return Ok(Decision::refused(refuse::sensitive(id, Some(document))));
+        };
+        let held = Held {
+            text,
+            value: open.values.get(document.index).unwrap_or(&Value::Null),
+            has_namespace: document.has_namespace(),
+            loses_namespace: self.policy.serialize_namespace == Some(false),
+            defaults: &self.policy.defaults,
+        };
+        match encryption_context.update(object, &held) {
+            Ok(Encrypted::Unchanged) => Ok(Decision::NoChange),
+            Ok(Encrypted::Diverged(token)) => Ok(diverged(id, document, &open, &token)),
+            Ok(Encrypted::New(bytes, reason)) => {
+                self.reasons.push(EncryptedObject {
+                    id: id.clone(),
+                    reason,
+                });
+                self.encrypted
+                    .insert(document.path.clone(), (id.clone(), bytes));
+                Ok(Decision::Edited {
+                    path: document.path.clone(),
+                })
+            }
+            Err(why) => {
+                let at = Some(refuse::at_document(document));
+                let message = encrypt::about(id, &why);
+                Ok(Decision::refused(refuse::not_encrypted(
+                    id, at, message, why.remedy,
+                )))
+            }
+        }
+    }
+
+    /// Refuses a sensitive object whose plain document is a template, which a sealed file must not replace (D56).
+    pub(super) fn refuse_template(
+        &mut self,
+        id: &ResourceId,
+        document: &Document,
+        object: &DesiredObject,
+    ) -> Result<Option<Decision>, ReadError> {
+        let open = self.texts.open(&document.path)?;
+        let held = open.values.get(document.index).unwrap_or(&Value::Null);
+        let wanted = sensitive::wanted_open(held, object, &self.policy.defaults);
+        let token = sensitive::lost_tokens(held, &wanted).next();
+        Ok(token.map(|token| diverged(id, document, &open, &token)))
+    }
+
+    /// Refuses a sensitive object with a value that a build would override whatever its document says (RO-3, RO-4).
+    /// Building again does not show that, since sealed documents are not checked (SE-6).
+    pub(super) fn refuse_overridden(
+        &self,
+        id: &ResourceId,
+        object: &DesiredObject,
+    ) -> Result<Option<Refusal>, ReadError> {
+        let made = self.folder.made(id).iter();
+        for (render, rendered) in made.filter_map(|made| self.folder.object(made)) {
+            let built = rendered.node.to_value();
+            let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
+            let mut added = additions(self.tree, render, rendered)?;
+            added.retain(|(field, _)| sensitive::is_overridden(&built, &wanted, field));
+            // A token comes first: it says that the whole folder is applied with substitution (D56).
+            for token in sensitive::lost_tokens(&built, &wanted) {
+                if let Some((field, supply)) = added.iter().find(|(field, _)| *field == token.field)
+                {
+                    let at = at_supply(field, supply);
+                    return Ok(Some(refuse::token_in(id, at, field, token.has_live_value)));
+                }
+            }
+            if let Some((field, supply)) = added.first() {
+                let by = if supply.kind == SupplyKind::Patch {
+                    "a patch"
+                } else {
+                    "a kustomization"
+                };
+                let refusal = supplied(at_supply(field, supply), by);
+                return Ok(Some(refuse::of_object(id, refusal)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Compares a sensitive object with the document that a base outside of the folder has of it. What nothing at hand
+    /// can prove is left to whoever keeps the base.
+    pub(super) fn match_base(
+        &mut self,
+        id: &ResourceId,
+        made: &Made,
+        object: &DesiredObject,
+    ) -> Result<Decision, ReadError> {
+        let path = self.source_of(made);
+        let refused = |path: &RepoPath| {
+            Decision::refused(refuse::of_object(id, refuse::sensitive_base(path)))
+        };
+        let Some((_, rendered)) = self.folder.object(made) else {
+            return Ok(Decision::NoChange);
+        };
+        if rendered.node.get("sops").is_none() {
+            let held = rendered.node.to_value();
+            let is_same = yaml::same(&held, &self.wanted_of(rendered, &held, object));
+            return Ok(if is_same {
+                Decision::NoChange
+            } else {
+                refused(&path)
+            });
+        }
+        let open = self.texts.open(&path)?;
+        let (Some(text), Some(encryption_context)) =
+            (open.text.as_deref(), &mut self.encryption_context)
+        else {
+            return Ok(Decision::NoChange);
+        };
+        let value = open.values.first().unwrap_or(&Value::Null);
+        let held = Held {
+            text,
+            value,
+            has_namespace: value.pointer("/metadata/namespace").is_some(),
+            loses_namespace: false,
+            defaults: &self.policy.defaults,
+        };
+        Ok(match encryption_context.update(object, &held) {
+            Ok(Encrypted::New(_, EncryptReason::Unproven) | Encrypted::Unchanged) | Err(_) => {
+                Decision::NoChange
+            }
+            Ok(Encrypted::New(..) | Encrypted::Diverged(_)) => refused(&path),
+        })
+    }
+
+    /// Seals a new document for its path. A plain document that the object has so far goes in the same step (SE-7).
+    pub(super) fn create_encrypted(
+        &mut self,
+        path: &RepoPath,
+        addition: &Addition,
+    ) -> Result<Option<Refusal>, ReadError> {
+        let (object, mut value) = (&addition.object, addition.value());
+        let id = object.id();
+        if let Some(plain) = self.folder.find(id) {
+            let open = self.texts.open(&plain.path)?;
+            let held = open.values.get(plain.index).unwrap_or(&Value::Null);
+            sensitive::inherit_metadata(&mut value, held, object, &self.policy.defaults);
+        }
+        let mut config = None;
+        for at in encrypt::config_paths(path) {
+            if self.tree.files.get(&at).is_some() {
+                config = Some((self.texts.open(&at)?, at));
+                break;
+            }
+        }
+        let Some(encryption_context) = &mut self.encryption_context else {
+            return Ok(Some(refuse::sensitive(id, None)));
+        };
+        if let Some((open, at)) = &config
+            && open.text.is_none()
+        {
+            return Ok(Some(refuse::unreadable_config(id, at)));
+        }
+        let read = config
+            .as_ref()
+            .map(|(open, at)| (at, open.text.as_deref().unwrap_or_default()));
+        match encryption_context.create(object, &value, path, read) {
+            Ok(bytes) => drop(self.encrypted.insert(path.clone(), (id.clone(), bytes))),
+            Err(why) => {
+                let message = encrypt::about(id, &why);
+                let at = why.config.map(|path| Location {
+                    path,
+                    line: None,
+                    field: None,
+                });
+                return Ok(Some(refuse::not_encrypted(id, at, message, why.remedy)));
+            }
+        }
+        let reason = match self.folder.find(id) {
+            Some(_) => EncryptReason::Replaced,
+            None => EncryptReason::New,
+        };
+        self.reasons.push(EncryptedObject {
+            id: id.clone(),
+            reason,
+        });
+        if config.is_none() {
+            self.uncovered.push(id.clone());
+        }
+        let folder = self.folder;
+        if let Some(plain) = folder.find(id) {
+            let (at, index) = (plain.path.clone(), plain.index);
+            let removals = &mut self.work(&at).removals;
+            removals.entry(index).or_default().insert(id.clone());
+        }
+        Ok(None)
+    }
+
+    /// Returns the configuration of SOPS that comes with the first sealed document that no file covers (D57), or
+    /// with the next one after its recipients changed, while nobody edited it (D22b).
+    pub(super) fn sops_config(&mut self) -> Result<Option<FileEdit>, ReadError> {
+        let path = self.policy.folder.join(sops::sops_config::CONFIG_NAME);
+        let (Some(encryption_context), Ok(path)) = (&self.encryption_context, path) else {
+            return Ok(None);
+        };
+        let decisions = &self.decisions;
+        let lands = |id: &ResourceId| !is_refused(decisions, id);
+        let seals = self.reasons.iter().any(|one| lands(&one.id));
+        if !self.policy.bootstrap || !seals {
+            return Ok(None);
+        }
+        let recipients = &encryption_context.encryption.recipients;
+        let is_due = if self.tree.files.get(&path).is_some() {
+            let open = self.texts.open(&path)?;
+            let text = open.text.as_deref().unwrap_or_default();
+            sops::sops_config::bootstrapped_for(text).is_some_and(|held| held != *recipients)
+        } else {
+            self.uncovered.iter().any(lands)
+        };
+        if !is_due {
+            return Ok(None);
+        }
+        let text = sops::sops_config::bootstrap(recipients);
+        Ok(Some(FileEdit {
+            path,
+            content: FileContent::Plain(text.into_bytes()),
+            held_secret: false,
+        }))
+    }
+}
+
+fn at_supply(field: &FieldPath, supply: &Supply) -> Location {
+    Location {
+        path: supply.path.clone(),
+        line: Some(supply.line),
+        field: Some(field.to_string()),
+    }
+}
+
+/// Refuses an object for a token of its document.
+fn diverged(id: &ResourceId, document: &Document, open: &OpenFile, token: &Token) -> Decision {
+    let at = Location {
+        path: document.path.clone(),
+        line: open.line_of(document.index, &token.field),
+        field: Some(token.field.to_string()),
+    };
+    Decision::refused(refuse::token_in(id, at, &token.field, token.has_live_value))
+}

@@ -1,0 +1,22 @@
+//! The integration tests of this crate, in one binary so that it is linked once.
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::disallowed_methods,
+    reason = "a test reports a failure by panicking, and runs reference programs"
+)]
+
+mod defaults;
+mod edits;
+mod explain_properties;
+mod guards;
+mod ignore_git;
+mod kustomize;
+mod kustomize_folders;
+mod plan_properties;
+mod refusals;
+mod reported_faults;
+mod sanitize;
+mod sops_config;
+mod support;
+mod yaml_properties;

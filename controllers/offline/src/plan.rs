@@ -1,0 +1,302 @@
+//! `gitops-reverser plan`: what mirroring given objects would change in a folder on disk.
+
+use std::fs;
+use std::io::Write as _;
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use manifests::plan::{FileContent, FileEdit};
+use manifests::{Decision, EncryptionContext, Folder, Mode, Outcome, preview};
+use model::{ApplierOwner, FileTree};
+use rand::Rng as _;
+
+use super::arguments::{Plan, PlanOutput};
+use super::disk::{Disk, check_folder, unread};
+use super::objects::Types;
+use super::question::{Question, ask};
+use super::report::{
+    self, DecisionReport, EditReport, FolderReport, LayoutReport, LeftOutReport, ObjectReport,
+    PlanReport,
+};
+use super::{Problem, Verdict, complain, print};
+
+pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
+    let question = ask(arguments)?;
+    check_folder(&arguments.repository).map_err(|problem| format!("--repository {problem}"))?;
+    let policy = &question.policy;
+    let disk = Disk::read(&arguments.repository)?;
+    let mut folder = Folder::new(policy.folder.clone());
+    let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
+    let encryption_context = question
+        .encryption
+        .as_ref()
+        .map(|encryption| EncryptionContext {
+            encryption,
+            random: &mut random,
+            now: now(),
+        });
+    let intents = &question.intents;
+    // What is shown is what is written: one plan serves both.
+    let mode = Mode::Explain;
+    let outcome = manifests::plan(
+        &mut folder,
+        disk.tree(),
+        intents,
+        policy,
+        mode,
+        encryption_context,
+    )
+    .map_err(unread)?;
+    let report = report(question, disk.tree(), &outcome)?;
+    let verdict = if report.folder.accepted && report.refusals.is_empty() {
+        Verdict::Fine
+    } else {
+        Verdict::Refused
+    };
+    answer(&report, arguments.output)?;
+    if arguments.write {
+        write_all(&arguments.repository, &outcome.edits)?;
+    }
+    Ok(verdict)
+}
+
+/// Returns the time in milliseconds since 1970 UTC, for the files that state it.
+fn now() -> u64 {
+    let now = jiff::Timestamp::now().as_millisecond();
+    u64::try_from(now).unwrap_or_default()
+}
+
+fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<PlanReport> {
+    let mut edits = Vec::new();
+    for edit in &outcome.edits {
+        let action = match (&edit.content, tree.files.get(&edit.path).is_some()) {
+            (FileContent::Removed, _) => "delete",
+            (FileContent::Plain(_) | FileContent::Encrypted(_), true) => "modify",
+            (FileContent::Plain(_) | FileContent::Encrypted(_), false) => "create",
+        };
+        edits.push(EditReport {
+            path: edit.path.to_string(),
+            action,
+            diff: preview::diff_file(tree, edit).map_err(unread)?,
+        });
+    }
+    let mut refusals = report::refusals(tree, outcome)?;
+    refusals.extend(question.refused);
+    let mut left_out = question.left_out;
+    let decisions = outcome.decisions.iter();
+    left_out.extend(decisions.filter_map(|one| owned_by_another(one, &question.types)));
+    let facts = match &outcome.folder {
+        manifests::FolderVerdict::Accepted(facts) => facts.clone(),
+        manifests::FolderVerdict::Refused(_) => manifests::plan::FolderFacts::default(),
+    };
+    let mut diagnostics = diagnostics(&facts);
+    if question.without_managers > 0 {
+        diagnostics.push(format!(
+            "{} object(s) came without managedFields, so a chosen port or address is taken for an allocated one, and \
+             an autoscaler's replicas for a person's; use kubectl get --show-managed-fields",
+            question.without_managers
+        ));
+    }
+    Ok(PlanReport {
+        folder: FolderReport {
+            path: question.policy.folder.to_string(),
+            accepted: outcome.folder.is_accepted(),
+            issues: report::issues(tree, outcome)?,
+            documents: facts.documents,
+            files: facts.files,
+            layout: LayoutReport::of(&outcome.layout),
+        },
+        edits,
+        refusals,
+        retained: report::retained(outcome),
+        left_out,
+        decisions: outcome.decisions.iter().map(decision).collect(),
+        counts: outcome.counts(),
+        diagnostics,
+    })
+}
+
+/// Says what a folder holds that is never touched.
+pub(super) fn diagnostics(facts: &manifests::plan::FolderFacts) -> Vec<String> {
+    [
+        (
+            facts.unknown_kinds,
+            "documents of a kind that is not known; they are never touched (give --crds to have them joined)",
+        ),
+        (
+            facts.without_namespace,
+            "documents without a namespace; nobody says which object they are, so they are never touched",
+        ),
+        (
+            facts.encrypted_identities,
+            "documents whose kind, name or namespace is encrypted; nobody can tell which object they are, so they are never touched (encrypt data and stringData only)",
+        ),
+    ]
+    .into_iter()
+    .filter(|(count, _)| *count > 0)
+    .map(|(count, text)| format!("{count} {text}"))
+    .collect()
+}
+
+/// Reports an object that another applier owns.
+fn owned_by_another(one: &manifests::plan::ObjectDecision, types: &Types) -> Option<LeftOutReport> {
+    let Decision::LeftOut { owner } = &one.decision else {
+        return None;
+    };
+    let owner = match owner {
+        ApplierOwner::Flux { namespace, name } => format!("Kustomization/{namespace}/{name}"),
+        // What follows the name says which object is tracked.
+        ApplierOwner::ArgoCd { tracking_id } => {
+            let name = tracking_id.split(':').next().unwrap_or_default();
+            format!("Application {name}")
+        }
+    };
+    let kind = types.kind(&one.id.type_id);
+    Some(LeftOutReport {
+        object: Some(ObjectReport::of(&one.id)),
+        kind: kind.map_or_else(|| one.id.type_id.to_string(), str::to_owned),
+        name: one.id.name.to_string(),
+        reason: format!("{owner} applies it"),
+    })
+}
+
+fn decision(one: &manifests::plan::ObjectDecision) -> DecisionReport {
+    let (decision, file, placement) = match &one.decision {
+        Decision::NoChange => ("no-change", None, None),
+        Decision::Edited { path } => ("edited", Some(path), None),
+        Decision::Created { path, source } => ("created", Some(path), Some(source.as_str())),
+        Decision::Removed { path } => ("removed", Some(path), None),
+        Decision::Retained { path, .. } => ("retained", Some(path), None),
+        Decision::LeftOut { .. } => ("left-out", None, None),
+        Decision::Refused(_) => ("refused", None, None),
+    };
+    DecisionReport {
+        object: ObjectReport::of(&one.id),
+        decision,
+        file: file.map(ToString::to_string),
+        placement,
+    }
+}
+
+fn answer(report: &PlanReport, output: PlanOutput) -> Result<(), Problem> {
+    if output == PlanOutput::Json {
+        let mut text = serde_json::to_string_pretty(report).context("cannot print the answer")?;
+        text.push('\n');
+        return print(&text);
+    }
+    for issue in &report.folder.issues {
+        issue.lines().iter().for_each(|line| complain(line));
+    }
+    for refusal in &report.refusals {
+        refusal.lines().iter().for_each(|line| complain(line));
+    }
+    for kept in &report.retained {
+        complain(&kept.line());
+    }
+    for left_out in &report.left_out {
+        complain(&format!(
+            "left out: {} {}: {}",
+            left_out.kind, left_out.name, left_out.reason
+        ));
+    }
+    for diagnostic in &report.diagnostics {
+        complain(&format!("note: {diagnostic}"));
+    }
+    let diff: String = report.edits.iter().map(|edit| edit.diff.as_str()).collect();
+    print(&diff)
+}
+
+/// Writes the files one after the other. Where one fails, the error says which ones are written.
+fn write_all(root: &Path, edits: &[FileEdit]) -> Result<()> {
+    for (index, edit) in edits.iter().enumerate() {
+        write(root, edit).with_context(|| {
+            let [done, left] = [&edits[..index], &edits[index + 1..]].map(|edits| {
+                let paths = edits.iter().map(|edit| edit.path.as_str());
+                paths.collect::<Vec<_>>().join(", ")
+            });
+            match (done.is_empty(), left.is_empty()) {
+                (true, true) => "nothing is written".to_owned(),
+                (true, false) => format!("nothing is written; also left to write: {left}"),
+                (false, true) => format!("written already: {done}"),
+                (false, false) => format!("written already: {done}; also left to write: {left}"),
+            }
+        })?;
+    }
+    Ok(())
+}
+
+/// Writes one file so that a reader sees the old content or the new one, and never a part of it.
+fn write(root: &Path, edit: &FileEdit) -> Result<()> {
+    let path = root.join(edit.path.as_str());
+    let written = match &edit.content {
+        FileContent::Removed => {
+            fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
+            remove_empty_parents(root, &path);
+            return Ok(());
+        }
+        FileContent::Plain(bytes) => replace(&path, bytes),
+        FileContent::Encrypted(bytes) => replace(&path, bytes.as_bytes()),
+    };
+    written.with_context(|| format!("cannot write {}", path.display()))
+}
+
+fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
+    let parent = path.parent().context("the path has no folder")?;
+    fs::create_dir_all(parent)?;
+    // A name of its own, because the one of the file may be as long as a name can be.
+    let beside = parent.join(format!(".gitops-reverser.{}.part", std::process::id()));
+    let written = (|| -> Result<()> {
+        let mut file = fs::OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .open(&beside)?;
+        file.write_all(bytes)?;
+        if let Ok(metadata) = fs::symlink_metadata(path) {
+            file.set_permissions(metadata.permissions())?;
+        }
+        file.sync_all()?;
+        fs::rename(&beside, path)?;
+        Ok(())
+    })();
+    if written.is_err() {
+        drop(fs::remove_file(&beside));
+    }
+    written
+}
+
+/// Git has no folder without a file, so none is left behind.
+fn remove_empty_parents(root: &Path, path: &Path) {
+    let mut parent = path.parent();
+    while let Some(folder) = parent.filter(|folder| *folder != root) {
+        if fs::remove_dir(folder).is_err() {
+            return;
+        }
+        parent = folder.parent();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_that_fails_tells_what_is_written_already() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("file"), "").unwrap();
+        let edits = ["a.yaml", "b/c.yaml", "file/d.yaml", "e.yaml"].map(|path| FileEdit {
+            path: model::RepoPath::new(path).unwrap(),
+            content: FileContent::Plain(b"a: 1\n".to_vec()),
+            held_secret: false,
+        });
+        let error = write_all(dir.path(), &edits).unwrap_err();
+        let told = format!("{error:#}");
+        assert!(
+            told.starts_with(
+                "written already: a.yaml, b/c.yaml; also left to write: e.yaml: cannot write "
+            ),
+            "{told}"
+        );
+        assert!(dir.path().join("b/c.yaml").exists());
+        assert!(!dir.path().join("e.yaml").exists());
+    }
+}

@@ -1,0 +1,388 @@
+//! What `plan` is asked: the intents, the target's settings and the keys, read from the options and checked.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+
+use ::crds::GitTarget;
+use anyhow::{Context as _, Result};
+use manifests::plan::Applier;
+use manifests::{Encryption, Intent, Policy};
+use model::{FolderPath, LeftOut, Namespace, ResourceId};
+use reconcilers::git_target;
+use serde_json::{Map, Value, json};
+use sops::Identities;
+
+use super::Problem;
+use super::arguments::Plan;
+use super::objects::{
+    Given, Types, read_live_objects, read_objects, read_snapshot, read_standard_input_once,
+    read_text, title,
+};
+use super::report::{LeftOutReport, ObjectReport, RefusalReport};
+
+/// What is asked for, read and checked.
+pub(super) struct Question {
+    pub(super) intents: Vec<Intent>,
+    pub(super) refused: Vec<RefusalReport>,
+    pub(super) left_out: Vec<LeftOutReport>,
+    /// How many live objects came without `managedFields` although those may matter.
+    pub(super) without_managers: usize,
+    pub(super) policy: Policy,
+    pub(super) encryption: Option<Encryption>,
+    pub(super) types: Types,
+}
+
+/// Reads everything that the options name, but for the folder.
+pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
+    read_standard_input_once([
+        ("--upsert", &arguments.upsert[..]),
+        ("--remove", &arguments.remove),
+        ("--snapshot", &arguments.snapshot),
+        ("--target", arguments.target.as_slice()),
+        ("--crds", &arguments.crds),
+        ("--age-identity", &arguments.age_identity),
+    ])?;
+    if arguments.snapshot.len() != arguments.collection.len() {
+        return Err(format!(
+            "--snapshot is given {} times and --collection {} times; they pair up in order",
+            arguments.snapshot.len(),
+            arguments.collection.len()
+        )
+        .into());
+    }
+    let types = Types::read(&arguments.crds, &arguments.sensitive)?;
+    let (file, path) = (arguments.target.as_deref(), arguments.path.as_deref());
+    let target = file.map(|file| target(file, path)).transpose()?;
+    let policy = policy(arguments, target.as_ref(), &types)?;
+    let mut question = Question {
+        intents: Vec::new(),
+        refused: Vec::new(),
+        left_out: Vec::new(),
+        without_managers: 0,
+        policy,
+        encryption: encryption(arguments, target.as_ref())?,
+        types,
+    };
+    let mut protected = BTreeSet::new();
+    for file in &arguments.upsert {
+        for object in read_live_objects(file)? {
+            match question.given(object) {
+                Given::Desired(object) => question.intents.push(Intent::Upsert(object)),
+                Given::LeftOut(id, object, why) if why.protects_document() => {
+                    protected.extend(id.clone());
+                    question.leave_out(id, object, reason(&why));
+                }
+                other => question.set_aside(other),
+            }
+        }
+    }
+    let mut problems = Vec::new();
+    for file in &arguments.remove {
+        for object in read_live_objects(file)? {
+            match question.types.identity(&object) {
+                // That an object is there wins (D53), also where it is left out.
+                Ok(id) if protected.contains(&id) => {}
+                Ok(id) => question.remove(id, object),
+                Err(problem) => problems.push(format!("{}: {problem}", file.display())),
+            }
+        }
+    }
+    for (file, collection) in arguments.snapshot.iter().zip(&arguments.collection) {
+        match question.types.collection(collection) {
+            Ok(collection) => {
+                let kind = question.types.kind(&collection.type_id);
+                let objects = read_snapshot(file, kind)?;
+                question.sweep(collection, objects, file)?;
+            }
+            Err(problem) => problems.push(problem),
+        }
+    }
+    question.policy.defaults = question.types.defaults(&question.intents)?;
+    if problems.is_empty() {
+        Ok(question)
+    } else {
+        Err(Problem::Input(problems))
+    }
+}
+
+impl Question {
+    /// Judges an object that is there.
+    fn given(&mut self, object: Map<String, Value>) -> Given {
+        let has = |key| {
+            object
+                .get("metadata")
+                .is_some_and(|metadata| metadata.get(key).is_some())
+        };
+        // What a server sent has a uid, and the fields whose meaning depends on who wrote them are all in `spec`.
+        let is_stripped = has("uid") && !has("managedFields") && object.contains_key("spec");
+        self.without_managers += usize::from(is_stripped);
+        self.types.given(object)
+    }
+
+    /// Notes that an object is gone. One that was left out while it was there leaves its document alone (D21, PJ-9).
+    fn remove(&mut self, id: ResourceId, mut object: Map<String, Value>) {
+        if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
+            metadata.remove("deletionTimestamp");
+        }
+        match self.types.given(object) {
+            Given::Desired(object) => {
+                let owners = self.policy.applier.as_ref().zip(object.applier());
+                self.intents.push(match owners {
+                    // The planner leaves it out, and says whose it is.
+                    Some((applier, owner)) if !applier.owns(owner) => Intent::Upsert(object),
+                    Some(_) | None => Intent::Remove { id },
+                });
+            }
+            other => self.set_aside(other),
+        }
+    }
+
+    /// Notes an object that is not mirrored.
+    fn set_aside(&mut self, given: Given) {
+        match given {
+            Given::Desired(_) => {}
+            Given::LeftOut(id, object, why) => self.leave_out(id, object, reason(&why)),
+            Given::NeverMirrored(id, object) => {
+                let reason = "objects of this type are never mirrored, whatever a rule selects";
+                self.leave_out(id, object, reason.to_owned());
+            }
+            Given::UnknownType(object) => {
+                self.refused
+                    .push(RefusalReport::unknown_type(&title(&object)));
+            }
+        }
+    }
+
+    fn leave_out(&mut self, id: Option<ResourceId>, object: Map<String, Value>, reason: String) {
+        let object = Value::Object(object);
+        let text = |pointer: &str| {
+            let text = object.pointer(pointer).and_then(Value::as_str);
+            text.unwrap_or_default().to_owned()
+        };
+        self.left_out.push(LeftOutReport {
+            object: id.as_ref().map(ObjectReport::of),
+            kind: text("/kind"),
+            name: text("/metadata/name"),
+            reason,
+        });
+    }
+
+    fn sweep(
+        &mut self,
+        collection: model::Collection,
+        given: Vec<Map<String, Value>>,
+        file: &Path,
+    ) -> Result<(), Problem> {
+        let mut objects = Vec::new();
+        let mut protected = Vec::new();
+        for object in given {
+            let name = title(&object);
+            // What is absent counts as gone, so a file that is about something else would sweep everything.
+            let wrong = |problem| format!("--snapshot {}: {problem}", file.display());
+            if !collection.holds(&self.types.identity(&object).map_err(wrong)?) {
+                return Err(wrong(format!(
+                    "{name} does not belong to the collection {collection}"
+                ))
+                .into());
+            }
+            match self.given(object) {
+                Given::Desired(object) => objects.push(object),
+                Given::LeftOut(id, object, why) => {
+                    protected.extend(id.clone().filter(|_| why.protects_document()));
+                    self.set_aside(Given::LeftOut(id, object, why));
+                }
+                other @ (Given::NeverMirrored(..) | Given::UnknownType(_)) => {
+                    self.set_aside(other);
+                }
+            }
+        }
+        self.intents.push(Intent::Sweep {
+            collection,
+            objects,
+            protected,
+        });
+        Ok(())
+    }
+}
+
+fn reason(left_out: &LeftOut) -> String {
+    match left_out {
+        LeftOut::ClusterGenerated { what, .. } => format!("the cluster makes it: {what}"),
+        LeftOut::ControllerOwned { owner } => format!("{owner} owns it"),
+        LeftOut::Terminating => "it is being deleted".to_owned(),
+        LeftOut::Malformed { problem } => problem.clone(),
+    }
+}
+
+fn policy(arguments: &Plan, target: Option<&GitTarget>, types: &Types) -> Result<Policy, Problem> {
+    let failed = |problems: Vec<manifests::placement::Problem>| {
+        Problem::Input(problems.iter().map(ToString::to_string).collect())
+    };
+    let (option, path) = match (arguments.path.as_deref(), target) {
+        (Some(path), _) => ("--path", path),
+        (None, Some(target)) => ("--target: spec.path", &*target.spec.path),
+        (None, None) => {
+            return Err("--path is missing, or a --target that has one"
+                .to_owned()
+                .into());
+        }
+    };
+    let folder = FolderPath::new(path.trim_end_matches('/'))
+        .map_err(|error| format!("{option}: {error}"))?;
+    let mut policy = Policy::new(folder, types.catalog());
+    if let Some(applier) = &arguments.applier {
+        let applier = Applier::parse(applier)
+            .map_err(|allowed| format!("--applier {applier:?} is not valid: {allowed}"))?;
+        policy.applier = Some(applier);
+    }
+    if let Some(target) = target {
+        policy.placement = git_target::placement(target, types.sensitivity()).map_err(failed)?;
+        policy.prune = git_target::prune(target);
+        policy.serialize_namespace = target.spec.serialize_namespace;
+        if let Some(namespace) = &target.metadata.namespace {
+            let namespace = Namespace::new(namespace)
+                .map_err(|error| format!("--target: metadata.namespace: {error}"))?;
+            policy.source_namespaces.insert(Some(namespace));
+        }
+    }
+    Ok(policy)
+}
+
+/// Reads the keys. A recipient alone lets sensitive objects be encrypted (D57).
+fn encryption(arguments: &Plan, target: Option<&GitTarget>) -> Result<Option<Encryption>, Problem> {
+    let mut encryption = Encryption::default();
+    let mut identities = Identities::default();
+    let mut problems = Vec::new();
+    let asked = target
+        .and_then(|target| target.spec.encryption.as_ref()?.age.as_ref())
+        .filter(|age| age.enabled == Some(true))
+        .and_then(|age| age.recipients.as_ref());
+    let written = asked
+        .and_then(|asked| asked.public_keys.as_ref())
+        .into_iter()
+        .flatten();
+    let written = written
+        .filter(|key| !key.trim().is_empty())
+        .map(|key| ("--target: spec.encryption.age.recipients.publicKeys", key));
+    let given = arguments
+        .age_recipient
+        .iter()
+        .map(|key| ("--age-recipient", key));
+    for (option, recipient) in written.chain(given) {
+        match recipient.trim().parse() {
+            Ok(recipient) => drop(encryption.recipients.insert(recipient)),
+            Err(error) => problems.push(format!("{option}: {error}")),
+        }
+    }
+    for file in &arguments.age_identity {
+        match Identities::parse(&read_text(file)?) {
+            Ok(more) => identities.extend(more),
+            Err(error) => problems.push(format!("--age-identity {}: {error}", file.display())),
+        }
+    }
+    if !problems.is_empty() {
+        return Err(Problem::Input(problems));
+    }
+    let extracts = asked.is_some_and(|asked| asked.extract_from_secret == Some(true));
+    if extracts && identities.is_empty() && arguments.age_recipient.is_empty() {
+        // Nothing stands in for the target's Secret, and a file for the others alone is one that its cluster cannot open.
+        return Ok(None);
+    }
+    if extracts || encryption.recipients.is_empty() {
+        encryption.recipients.extend(identities.recipients());
+    }
+    let is_wanted = !encryption.recipients.is_empty() || !identities.is_empty();
+    encryption.identities = Arc::new(identities);
+    Ok(is_wanted.then_some(encryption))
+}
+
+/// Reads a GitTarget. What does not matter here may be missing in it, and what no GitTarget has may not stand in it:
+/// a setting that is spelled wrong would silently be another one.
+fn target(file: &Path, path: Option<&str>) -> Result<GitTarget, Problem> {
+    let wrong = |problem: String| Problem::from(format!("--target {}: {problem}", file.display()));
+    let mut objects = read_objects(file)?;
+    objects.retain(|object| object.get("kind").is_some_and(|kind| kind == "GitTarget"));
+    let [given] = <[_; 1]>::try_from(objects)
+        .map_err(|objects| wrong(format!("it holds {} GitTargets, not one", objects.len())))?;
+    let given = Value::Object(given);
+    let api_version = format!("{}/{}", ::crds::GROUP, ::crds::VERSION);
+    match given.get("apiVersion") {
+        Some(version) if *version != *api_version => {
+            return Err(wrong(format!(
+                "its apiVersion is {version}, and only {api_version} is known"
+            )));
+        }
+        Some(_) | None => {}
+    }
+    let has_path = given
+        .pointer("/spec/path")
+        .is_some_and(|path| !path.is_null());
+    if path.is_none() && !has_path {
+        return Err(wrong(
+            "spec.path is missing, and --path too; name the folder, . is the root of the repository"
+                .to_owned(),
+        ));
+    }
+    let mut target = given.clone();
+    let fill = |map: &mut Value, key: &str, value: Value| {
+        if let Value::Object(map) = map {
+            map.entry(key).or_insert(value);
+        }
+    };
+    fill(&mut target, "metadata", json!({"name": "target"}));
+    fill(&mut target, "spec", json!({}));
+    fill(
+        &mut target["spec"],
+        "gitBranchRef",
+        json!({"name": "branch"}),
+    );
+    fill(
+        &mut target["spec"],
+        "kubeProviderRef",
+        json!({"name": "provider"}),
+    );
+    fill(&mut target["spec"], "path", json!(path.unwrap_or(".")));
+    let target: GitTarget =
+        serde_json::from_value(target).map_err(|error| wrong(error.to_string()))?;
+    let understood = serde_json::to_value(&target).context("cannot read the target")?;
+    let mut unknown = Vec::new();
+    for key in given.as_object().into_iter().flat_map(Map::keys) {
+        if !["apiVersion", "kind", "metadata", "spec", "status"].contains(&key.as_str()) {
+            unknown.push(key.clone());
+        }
+    }
+    not_understood(&given["spec"], &understood["spec"], "spec", &mut unknown);
+    if unknown.is_empty() {
+        return Ok(target);
+    }
+    let problem = |field: String| {
+        let file = file.display();
+        format!(
+            "--target {file}: {field} is no field of a GitTarget; correct its name or remove it"
+        )
+    };
+    Err(Problem::Input(unknown.into_iter().map(problem).collect()))
+}
+
+/// Collects the fields that reading leaves out.
+fn not_understood(given: &Value, understood: &Value, at: &str, unknown: &mut Vec<String>) {
+    match (given, understood) {
+        (Value::Object(given), Value::Object(understood)) => {
+            for (key, value) in given {
+                let at = format!("{at}.{key}");
+                match understood.get(key) {
+                    Some(understood) => not_understood(value, understood, &at, unknown),
+                    None if value.is_null() => {}
+                    None => unknown.push(at),
+                }
+            }
+        }
+        (Value::Array(given), Value::Array(understood)) => {
+            for (index, pair) in given.iter().zip(understood).enumerate() {
+                not_understood(pair.0, pair.1, &format!("{at}[{index}]"), unknown);
+            }
+        }
+        _ => {}
+    }
+}

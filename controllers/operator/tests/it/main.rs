@@ -1,0 +1,6 @@
+//! The integration tests of this crate, in one binary so that it is linked once.
+
+mod encrypted;
+mod generated;
+mod offline;
+mod twins;

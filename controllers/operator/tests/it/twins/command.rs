@@ -1,0 +1,188 @@
+//! A case through `plan --write`.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use manifests::plan::Policy;
+use manifests::{Intent, PruneMode};
+use model::{Collection, RepoPath, ResourceId, Scope};
+use proof::rows::case::{Case, FOLDER};
+use proof::rows::{Shown, apply_diff, keyring};
+use serde_json::{Value, json};
+
+use crate::twins::twin::{Tree, Twin, read_tree};
+
+/// Lets the command change a copy of the tree, one call for each window and each snapshot, and returns the copy.
+pub(crate) fn write(twin: &Twin) -> Result<Tree, String> {
+    // In memory where that can be: the command syncs each file, which would be most of the time.
+    let place = tempfile::tempdir_in("/dev/shm")
+        .or_else(|_| tempfile::tempdir())
+        .unwrap();
+    let repository = place.path().join("repository");
+    let mut tree = twin.before();
+    for (path, text) in &tree {
+        let file = repository.join(path);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, text).unwrap();
+    }
+    let is_event = |intent: &Intent| !matches!(intent, Intent::Sweep { .. });
+    for batch in twin
+        .case
+        .intents
+        .chunk_by(|one, next| is_event(one) && is_event(next))
+    {
+        let output = command(twin, batch, place.path()).output().unwrap();
+        if !matches!(output.status.code(), Some(0 | 3)) {
+            let errors = String::from_utf8_lossy(&output.stderr);
+            return Err(format!("{}: {errors}", output.status));
+        }
+        let after = read_tree(&repository);
+        check_preview(&tree, &String::from_utf8(output.stdout).unwrap(), &after)?;
+        tree = after;
+    }
+    Ok(tree)
+}
+
+/// Applies the diff that was printed, which must give what was written.
+fn check_preview(before: &Tree, diff: &str, after: &Tree) -> Result<(), String> {
+    let files = before
+        .iter()
+        .map(|(path, text)| (RepoPath::new(path).unwrap(), text.as_bytes().to_vec()));
+    let shown = apply_diff(&files.collect(), diff)?;
+    let there = before.keys().chain(after.keys()).map(String::as_str);
+    for path in there.chain(shown.keys().map(RepoPath::as_str)) {
+        let is_right = match shown.get(&RepoPath::new(path).unwrap()) {
+            None => after.get(path) == before.get(path),
+            Some(Shown::Hidden) => after.get(path) != before.get(path),
+            Some(Shown::Text(text)) => after.get(path) == text.as_ref(),
+        };
+        if !is_right {
+            return Err(format!("{path} is not as it was shown:\n{diff}"));
+        }
+    }
+    Ok(())
+}
+
+fn command(twin: &Twin, batch: &[Intent], place: &Path) -> Command {
+    let case = &twin.case;
+    let mut command = Command::new(env!("CARGO_BIN_EXE_gitops-reverser"));
+    command
+        .current_dir(place)
+        .env("PATH", "/nonexistent")
+        .args(["plan", "--repository", "repository", "--write"]);
+    // Named only where there is one: a target without routes for them is refused beside a path of many.
+    if holds_custom_secrets(case) {
+        command.args(["--sensitive", "core.cozystack.io/tenantsecrets"]);
+    }
+    let mut given = vec![
+        ("--crds", list(twin.definitions().collect())),
+        ("--target", target(&case.policy).to_string()),
+    ];
+    if keyring::encryption(case.keys).is_some() {
+        given.push(("--age-identity", keyring::entry()));
+    }
+    for intent in batch {
+        given.push(match intent {
+            Intent::Upsert(object) => {
+                let live = twin.live.get(object.id()).cloned();
+                (
+                    "--upsert",
+                    live.unwrap_or_else(|| object.value().into()).to_string(),
+                )
+            }
+            Intent::Remove { id } => ("--remove", named(twin, id).to_string()),
+            Intent::Sweep {
+                collection,
+                objects,
+                protected,
+            } => {
+                command.args(["--collection", &spelled(collection)]);
+                let objects = objects.iter().map(|object| json!(object.value()));
+                let left_out = protected.iter().map(|id| owned(named(twin, id)));
+                ("--snapshot", list(objects.chain(left_out).collect()))
+            }
+            Intent::Replay(_) => panic!("a twin has no replay"),
+        });
+    }
+    for (number, (option, text)) in given.into_iter().enumerate() {
+        let file = format!("given-{number}");
+        fs::write(place.join(&file), text).unwrap();
+        command.args([option, &file]);
+    }
+    command
+}
+
+fn holds_custom_secrets(case: &Case) -> bool {
+    let is_one = |id: &ResourceId| &*id.type_id.resource == "tenantsecrets";
+    let told = case.intents.iter().any(|intent| match intent {
+        Intent::Upsert(object) => is_one(object.id()),
+        Intent::Remove { id } => is_one(id),
+        Intent::Sweep { collection, .. } => &*collection.type_id.resource == "tenantsecrets",
+        Intent::Replay(_) => false,
+    });
+    told || case
+        .values
+        .values()
+        .any(|value| value["kind"] == "TenantSecret")
+}
+
+fn list(items: Vec<Value>) -> String {
+    json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string()
+}
+
+/// Returns an object that says nothing but which one it is.
+fn named(twin: &Twin, id: &ResourceId) -> Value {
+    let served = twin.served(&id.type_id);
+    json!({
+        "apiVersion": served.api_version(), "kind": served.kind,
+        "metadata": {"name": id.name, "namespace": id.namespace},
+    })
+}
+
+/// Gives an object to a controller, so that it is left out and its document protected.
+fn owned(mut object: Value) -> Value {
+    object["metadata"]["ownerReferences"] = json!([{"apiVersion": "example.com/v1", "kind": "Owner", "name": "one", "controller": true}]);
+    object
+}
+
+fn spelled(collection: &Collection) -> String {
+    let kind = &collection.type_id;
+    let mut text = kind.resource.to_string();
+    if !kind.group.is_empty() {
+        text = format!("{text}.{}", kind.group);
+    }
+    if let Scope::Namespace(namespace) = &collection.scope {
+        text = format!("{text}@{namespace}");
+    }
+    text
+}
+
+/// Returns the settings of a policy as a GitTarget.
+fn target(policy: &Policy) -> Value {
+    let placement = serde_json::to_value(&policy.placement).unwrap();
+    let mut spec = json!({"path": FOLDER, "prune": {"mode": prune(policy.prune)}, "placement": {}});
+    for (field, name) in [("by_type", "byType"), ("default", "default")] {
+        if !placement[field].is_null() {
+            spec["placement"][name] = placement[field].clone();
+        }
+    }
+    if let Some(use_kustomize) = policy.placement.use_kustomize() {
+        spec["placement"]["useKustomize"] = use_kustomize.into();
+    }
+    if let Some(serialize) = policy.serialize_namespace {
+        spec["serializeNamespace"] = serialize.into();
+    }
+    json!({
+        "apiVersion": "configbutler.ai/v1alpha3", "kind": "GitTarget",
+        "metadata": {"name": "apps"}, "spec": spec,
+    })
+}
+
+fn prune(mode: PruneMode) -> &'static str {
+    match mode {
+        PruneMode::Never => "Never",
+        PruneMode::OnEvent => "OnEvent",
+        PruneMode::Always => "Always",
+    }
+}

@@ -1,0 +1,159 @@
+//! What `plan` shows is what `plan --write` does to a folder on disk, and that is what the branch writer pushes.
+//!
+//! The cases are those that the crate `proof` judges: the rows of plain and of built folders, the three trees, the edit
+//! vectors and the files of the pinned tools. `twin` tells a case from outside, `texts` makes cases of bare files, and
+//! `command` and `writer` are the two ways.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::print_stdout,
+    clippy::disallowed_methods,
+    reason = "a test reports a failure by panicking, and runs the command that it compares with"
+)]
+
+mod command;
+mod texts;
+mod twin;
+mod writer;
+
+use proof::corpus::{module_texts, trees};
+use proof::rows::table::Effort;
+use proof::rows::{self, Proof, keyring};
+use proof::{built, vectors};
+use serde_json::Value;
+use sops::EncryptedDocument;
+
+use twin::{Tree, Twin};
+use writer::Writer;
+
+/// One case in so many is taken, and the first of each row, unless `TWIN_STEP` says another number; 1 takes all.
+const STEP: usize = 53;
+/// So many cases share a branch, each with a target of its own.
+const TOGETHER: usize = 50;
+/// A row that gives no cases fails in the tables, and must not go on for ever here.
+const MOST_DRAWS: u64 = 200_000;
+
+#[test]
+fn preview_deed_and_branch_writer_agree_on_the_rows_of_plain_folders() {
+    let effort = Effort::from_environment().unwrap();
+    let drawn = rows::all().into_iter().filter_map(|row| match row.proof {
+        Proof::Drawn(draw) => Some((row.rules, draw)),
+        Proof::Twins(_) => None,
+    });
+    let twins = drawn.flat_map(|(rules, draw)| {
+        let twins = (1..MOST_DRAWS).filter_map(move |number| {
+            let case = draw(&mut effort.rng(rules, number))?;
+            Some(Twin::of(format!("{rules}, case {number}"), case))
+        });
+        twins.take(effort.cases.div_ceil(step()))
+    });
+    compare_all("plain rows", twins, 50);
+}
+
+#[test]
+fn preview_deed_and_branch_writer_agree_on_the_rows_of_built_folders() {
+    let effort = Effort::from_environment().unwrap();
+    let twins = built::all().into_iter().flat_map(|row| {
+        let twins = (1..MOST_DRAWS).filter_map(move |number| {
+            let case = (row.draw)(&mut effort.rng(row.rules, number))?;
+            Some(Twin::of(
+                format!("{}, case {number}", row.rules),
+                case.told().unwrap(),
+            ))
+        });
+        // These rows count edits, of which a folder has several.
+        let mut edits = 0;
+        twins.take_while(move |twin| {
+            let is_wanted = edits < effort.cases.div_ceil(step());
+            edits += twin.case.intents.len();
+            is_wanted
+        })
+    });
+    compare_all("built rows", twins, 50);
+}
+
+#[test]
+fn preview_deed_and_branch_writer_agree_on_the_trees() {
+    let all = [
+        trees::apps(20, 1),
+        trees::rendered(30, 1),
+        trees::platform(30, 1),
+    ]
+    .concat();
+    compare_all("trees", all.iter().step_by(step()).map(texts::of_text), 50);
+}
+
+#[test]
+fn preview_deed_and_branch_writer_agree_on_the_edit_vectors() {
+    let all = vectors::parse(vectors::ALL).unwrap();
+    compare_all("vectors", all.iter().map(texts::of_vector), 50);
+}
+
+#[test]
+fn preview_deed_and_branch_writer_agree_on_the_files_of_the_pinned_tools() {
+    let (all, _) = module_texts().unwrap();
+    compare_all(
+        "modules",
+        all.iter().step_by(step()).map(texts::of_text),
+        25,
+    );
+}
+
+fn step() -> usize {
+    std::env::var("TWIN_STEP").map_or(STEP, |text| text.parse().unwrap())
+}
+
+/// Compares what both make of cases. Two that do nothing agree too, so at least `percent` of the cases must change.
+fn compare_all(name: &str, mut twins: impl Iterator<Item = Twin>, percent: usize) {
+    let writer = Writer::start();
+    let (mut compared, mut changed, mut wrong) = (0, 0, Vec::new());
+    loop {
+        let some: Vec<Twin> = twins.by_ref().take(TOGETHER).collect();
+        if some.is_empty() {
+            break;
+        }
+        for (twin, pushed) in some
+            .iter()
+            .zip(writer.push(&some, &format!("from-{compared}")))
+        {
+            if let Err(problem) =
+                command::write(twin).and_then(|on_disk| compare(&on_disk, &pushed))
+            {
+                println!("{} differs: {problem:.3000}", twin.title);
+                wrong.push(twin.title.clone());
+            }
+            changed += usize::from(pushed != twin.before());
+        }
+        compared += some.len();
+    }
+    println!(
+        "{name}: {compared} cases, {changed} with a change, {} differ",
+        wrong.len()
+    );
+    assert_eq!(wrong, [""; 0]);
+    assert!(
+        changed * 100 > compared * percent,
+        "too few change anything"
+    );
+}
+
+/// Tells where two trees differ; what is sealed is opened first.
+fn compare(on_disk: &Tree, pushed: &Tree) -> Result<(), String> {
+    for path in on_disk.keys().chain(pushed.keys()) {
+        let both = [on_disk, pushed].map(|tree| tree.get(path).map(String::as_str));
+        let [ours, theirs] = both.map(|text| text.unwrap_or("(no such file)"));
+        if ours != theirs && opened(ours).is_none_or(|ours| Some(ours) != opened(theirs)) {
+            return Err(format!(
+                "{path}\n--- plan --write\n{ours}\n--- the branch\n{theirs}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn opened(text: &str) -> Option<Value> {
+    let document = EncryptedDocument::read(text).ok()?;
+    let open = document.open(&keyring::identities()).ok()?;
+    Some(Value::Object(open.plaintext().expose().clone()))
+}

@@ -1,0 +1,133 @@
+//! Cases of bare files: each is a folder of its own, so that one which is refused does not hide the others.
+
+use std::sync::Arc;
+
+use manifests::plan::Policy;
+use manifests::{Intent, yaml};
+use model::sanitize::sanitize;
+use model::{FilesInMemory, FolderPath, LiveObject, ServedType, TypeId};
+use proof::change::Change;
+use proof::corpus::Text;
+use proof::rng::Rng;
+use proof::rows::case::{Case, FOLDER, Keys, path};
+use proof::rows::objects::{TEAM, catalog};
+use proof::vectors::Vector;
+use serde_json::Value;
+use source::catalog::exclusion::is_excluded;
+
+use crate::twins::twin::Twin;
+
+/// What makes an object of a mapping that is none.
+const IDENTITY: [(&str, &str); 3] = [
+    ("apiVersion", "example.com/v1alpha1"),
+    ("kind", "Widget"),
+    ("metadata", "{name: one}"),
+];
+
+/// Changes each object of a text at some place.
+pub(crate) fn of_text(text: &Text) -> Twin {
+    let mut rng = Rng::of(text.name.as_bytes());
+    of(&text.name, &text.bytes, |_, value| {
+        let mut changed = (0..20).filter_map(|_| rng.one(&Change::ALL).apply(value, &mut rng));
+        changed.find(|changed| identity(changed) == identity(value))
+    })
+}
+
+/// Makes the change of a vector.
+pub(crate) fn of_vector(vector: &Vector) -> Twin {
+    of(&vector.name, &vector.before, |index, value| {
+        let mut value = (index == vector.doc).then(|| value.clone())?;
+        vector.change(&mut value)?;
+        Some(value)
+    })
+}
+
+fn of(title: &str, text: &str, mut change: impl FnMut(usize, &Value) -> Option<Value>) -> Twin {
+    let text = with_identity(text);
+    let mut before = FilesInMemory::default();
+    before.put(&path("file.yaml"), text.as_bytes());
+    let policy = Policy::new(FolderPath::new(FOLDER).unwrap(), catalog());
+    let mut twin = Twin::of(title.to_owned(), Case::of(before, Vec::new(), policy));
+    twin.case.keys = Keys::Both;
+    for (index, value) in yaml::values(&text).unwrap_or_default().iter().enumerate() {
+        let intent = change(index, value).and_then(|value| upsert(&mut twin, value));
+        twin.case.intents.extend(intent);
+    }
+    twin
+}
+
+fn identity(value: &Value) -> [Option<&Value>; 4] {
+    [
+        "/apiVersion",
+        "/kind",
+        "/metadata/name",
+        "/metadata/namespace",
+    ]
+    .map(|field| value.pointer(field))
+}
+
+/// Adds what a lone mapping lacks to be an object, without which nothing would be edited in it.
+fn with_identity(text: &str) -> String {
+    let values = yaml::values(text).unwrap_or_default();
+    let [Value::Object(fields)] = &values[..] else {
+        return text.to_owned();
+    };
+    let end = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    let lacking = IDENTITY
+        .iter()
+        .filter(|(key, _)| !fields.contains_key(*key));
+    let lines: String = lacking
+        .flat_map(|(key, value)| [*key, ": ", *value, end])
+        .collect();
+    let is_one = |text: &String| yaml::values(text).is_ok_and(|values| values.len() == 1);
+    let tried = [format!("{lines}{text}"), format!("{text}{end}{lines}")];
+    tried
+        .into_iter()
+        .find(is_one)
+        .unwrap_or_else(|| text.to_owned())
+}
+
+/// Makes a live object of a document, and sets the target up so that they meet; `None` where it would not be mirrored.
+fn upsert(twin: &mut Twin, mut value: Value) -> Option<Intent> {
+    let served = served(twin, &value).filter(|served| !is_excluded(&served.type_id, &[]))?;
+    let metadata = value.get_mut("metadata")?.as_object_mut()?;
+    if served.namespaced && !metadata.contains_key("namespace") {
+        metadata.insert("namespace".to_owned(), TEAM.into());
+        twin.case.policy.serialize_namespace = Some(false);
+    }
+    let live = LiveObject {
+        served: Arc::new(served),
+        value: value.as_object()?.clone(),
+    };
+    let object = sanitize(&live).ok()?;
+    twin.live.insert(object.id().clone(), value);
+    Some(Intent::Upsert(Arc::new(object)))
+}
+
+/// Returns the type of a document, which is defined if nobody knows it.
+fn served(twin: &mut Twin, value: &Value) -> Option<ServedType> {
+    let text = |key: &str| value.get(key)?.as_str().filter(|text| !text.is_empty());
+    let (api_version, kind) = (text("apiVersion")?, text("kind")?);
+    if kind.ends_with("List") {
+        return None;
+    }
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    let version = version.to_owned();
+    if let Some(known) = twin
+        .types()
+        .find(|it| &*it.type_id.group == group && it.kind == kind)
+    {
+        return Some(ServedType {
+            version,
+            ..known.clone()
+        });
+    }
+    twin.custom.push(ServedType {
+        type_id: TypeId::new(group, format!("customs{}", twin.custom.len())),
+        version,
+        kind: kind.to_owned(),
+        namespaced: true,
+        sensitive: false,
+    });
+    twin.custom.last().cloned()
+}

@@ -1,0 +1,270 @@
+//! Cases through the branch writer and a Git server.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use board::DirectoryWriter;
+use board::metrics::Registrar;
+use branch::cycle::{Catalogs, GitContext, Keyring};
+use branch::metrics::Metrics;
+use branch::shell::Dependencies;
+use branch::{
+    BranchActor, BranchIdentity, BranchMessage, CommitWindow, HostLimiter, SystemClock,
+    TargetConfig,
+};
+use manifests::plan::{Defaults, Policy};
+use manifests::{Encryption, Intent, TypeCatalog};
+use model::{
+    Author, BranchName, Change, Collection, Delivery, FolderPath, GitBranchKey, GitProviderKey,
+    Namespace, ObjectName, Operation, RepositoryUrl, ResourceId, Scope, Selector, Signature,
+    Snapshot, TargetKey,
+};
+use proof::rows::case::FOLDER;
+use proof::rows::keyring;
+use repository::{Credential, Endpoint, HostKeyTrust, Limits, ProxyPolicy, Remote, TlsTrust};
+use testkit::GitServer;
+use tokio::runtime::Runtime;
+use tokio_util::sync::CancellationToken;
+
+use crate::twins::twin::{Tree, Twin, read_tree};
+
+/// What the operator brings into a new folder and `plan` does not (D57).
+const BOOTSTRAP: [&str; 3] = ["README.md", ".gittargetignore", ".sops.yaml"];
+
+/// A Git server, and branch writers that push to it.
+pub(crate) struct Writer {
+    git: GitServer,
+    runtime: Runtime,
+    metrics: Metrics,
+}
+
+/// What a target has beside its settings.
+struct Around {
+    catalog: Arc<TypeCatalog>,
+    defaults: Defaults,
+    encryption: Option<Arc<Encryption>>,
+}
+
+impl Around {
+    fn of(twin: &Twin) -> Self {
+        let mut defaults = Defaults::builtin();
+        twin.definitions().for_each(|crd| defaults.add_crd(&crd));
+        Self {
+            catalog: Arc::new(twin.types().collect()),
+            defaults,
+            encryption: keyring::encryption(twin.case.keys).map(Arc::new),
+        }
+    }
+}
+
+struct Targets(BTreeMap<TargetKey, Around>);
+
+impl Catalogs for Targets {
+    fn of(&self, target: &TargetKey) -> Arc<TypeCatalog> {
+        Arc::clone(&self.0[target].catalog)
+    }
+
+    fn defaults(&self, target: &TargetKey) -> Defaults {
+        self.0[target].defaults.clone()
+    }
+}
+
+impl Keyring for Targets {
+    fn encryption(&self, target: &TargetKey) -> Option<Arc<Encryption>> {
+        self.0[target].encryption.clone()
+    }
+}
+
+/// Returns the folder that stands for the root of a case's repository, and the name of its target.
+fn home(at: usize) -> String {
+    format!("case-{at}")
+}
+
+fn target(at: usize) -> TargetKey {
+    let (namespace, name) = name(&home(at));
+    TargetKey::new(namespace, name)
+}
+
+fn name(text: &str) -> (Namespace, ObjectName) {
+    (
+        Namespace::new("team-a").unwrap(),
+        ObjectName::new(text).unwrap(),
+    )
+}
+
+impl Writer {
+    pub(crate) fn start() -> Self {
+        let _installed = rustls::crypto::ring::default_provider().install_default();
+        let mut registrar = Registrar::new("test");
+        let metrics = Metrics::register(&mut registrar, &DirectoryWriter::new().reader()).unwrap();
+        Self {
+            git: GitServer::start().unwrap(),
+            runtime: Runtime::new().unwrap(),
+            metrics,
+        }
+    }
+
+    /// Lets one branch writer do what happened in each case, and returns the tree of each on its branch.
+    pub(crate) fn push(&self, twins: &[Twin], title: &str) -> Vec<Tree> {
+        let before: Vec<Tree> = twins.iter().map(Twin::before).collect();
+        let repository = self.git.create_repository(title).unwrap();
+        let clone = self.git.clone(title).unwrap();
+        for (at, tree) in before.iter().enumerate() {
+            for (path, text) in tree {
+                clone.write(&format!("{}/{path}", home(at)), text).unwrap();
+            }
+        }
+        clone.commit("What people wrote").unwrap();
+        clone.push().unwrap();
+        let unpublished = self.runtime.block_on(self.write(twins, title));
+        assert_eq!(unpublished, 0, "from {}", twins[0].title);
+        clone.pull().unwrap();
+        let brought = BOOTSTRAP.map(|name| format!("{FOLDER}/{name}"));
+        let after = before.iter().enumerate().map(|(at, before)| {
+            let mut tree = read_tree(&clone.path().join(home(at)));
+            tree.retain(|path, _| !brought.contains(path) || before.contains_key(path));
+            tree
+        });
+        let after = after.collect();
+        for place in [clone.path(), repository.path()] {
+            std::fs::remove_dir_all(place).unwrap();
+        }
+        after
+    }
+
+    async fn write(&self, twins: &[Twin], title: &str) -> usize {
+        let data = tempfile::tempdir().unwrap();
+        let url = RepositoryUrl::new(&self.git.url(title)).unwrap();
+        let (namespace, branch) = name("main");
+        let key = GitBranchKey::new(namespace.clone(), branch);
+        let identity = BranchIdentity {
+            key: key.clone(),
+            repository: url.id(),
+            branch: BranchName::new("main").unwrap(),
+            parent: None,
+        };
+        let endpoint = Endpoint {
+            url,
+            credential: Credential::Anonymous,
+            trust: TlsTrust::System,
+            host_keys: HostKeyTrust::Nobody,
+            proxy: ProxyPolicy::Direct,
+            limits: Limits::RECOMMENDED,
+        };
+        let handle = tokio::runtime::Handle::current();
+        let remote: Box<dyn Remote> = endpoint.remote(handle, CancellationToken::new()).unwrap();
+        let around = (0..).map(target).zip(twins.iter().map(Around::of));
+        let around = Arc::new(Targets(around.collect()));
+        let catalogs: Arc<dyn Catalogs> = Arc::clone(&around) as _;
+        let store = data.path().join("store");
+        let git_context = GitContext::new(identity.clone(), remote, catalogs, around, &store);
+        let (occurrences, _announced) = tokio::sync::mpsc::channel(1024);
+        let provider = GitProviderKey::new(namespace, name("platform").1);
+        let (actor, branch, _view) = BranchActor::new(
+            identity,
+            settings(),
+            Signature::default(),
+            git_context,
+            Dependencies {
+                clock: Arc::new(SystemClock::start()),
+                occurrences,
+                metrics: self.metrics.of(&key, &provider),
+                recorder: None,
+                journal: None,
+                disk_timeout: 30_000,
+                sensitivity: model::Sensitivity::default(),
+                host_limiter: Arc::new(HostLimiter::new(1, branch::host_limiter::LONGEST)),
+                spare: Box::new(|| None),
+            },
+        );
+        let stop = CancellationToken::new();
+        let mut actors = tokio::task::JoinSet::new();
+        actors.spawn(actor.run(stop.clone()));
+        for (at, twin) in twins.iter().enumerate() {
+            let configure = BranchMessage::ConfigureTarget(Box::new(config(at, &twin.case.policy)));
+            branch.notify(configure).await.unwrap();
+            for intent in &twin.case.intents {
+                tell(&branch, target(at), twin, intent).await;
+            }
+        }
+        stop.cancel();
+        actors.join_next().await.unwrap().unwrap()
+    }
+}
+
+async fn tell(branch: &branch::BranchHandle, target: TargetKey, twin: &Twin, intent: &Intent) {
+    let deliver = |id: &ResourceId, change| Delivery {
+        target: target.clone(),
+        collection: Collection {
+            type_id: id.type_id.clone(),
+            scope: Scope::Cluster,
+            selector: Selector::everything(),
+        },
+        change,
+        author: Author::Operator,
+    };
+    match intent {
+        Intent::Upsert(object) => {
+            let change = Change::Upsert {
+                object: Arc::clone(object),
+                operation: Operation::Update,
+            };
+            branch.offer(deliver(object.id(), change)).await.unwrap();
+        }
+        Intent::Remove { id } => {
+            let change = Change::Remove {
+                id: id.clone(),
+                served: Arc::new(twin.served(&id.type_id).clone()),
+                resource_version: "9".to_owned(),
+            };
+            branch.offer(deliver(id, change)).await.unwrap();
+        }
+        Intent::Sweep {
+            collection,
+            objects,
+            protected,
+        } => {
+            let snapshot = Snapshot {
+                target,
+                collection: collection.clone(),
+                served: Arc::new(twin.served(&collection.type_id).clone()),
+                objects: objects.clone(),
+                protected: protected.clone(),
+                resource_version: "9".to_owned(),
+            };
+            branch.snapshot(snapshot).await.unwrap();
+        }
+        Intent::Replay(_) => panic!("a twin has no replay"),
+    }
+}
+
+fn config(at: usize, policy: &Policy) -> TargetConfig {
+    TargetConfig {
+        key: target(at),
+        folder: FolderPath::new(&format!("{}/{FOLDER}", home(at))).unwrap(),
+        window: CommitWindow {
+            idle: 60_000,
+            longest: 60_000,
+        },
+        prune: policy.prune,
+        serialize_namespace: policy.serialize_namespace,
+        source_namespaces: std::collections::BTreeSet::new(),
+        placement: policy.placement.clone(),
+        wording: branch::commit_message::MessageTemplates::default(),
+        encryption: None,
+        suspended: false,
+    }
+}
+
+fn settings() -> branch::Settings {
+    branch::Settings {
+        buffer_limit: 64 << 20,
+        item_charge: 1024,
+        push_cooldown: 0,
+        retry_first: 500,
+        retry_longest: 2_000,
+        refresh_interval: None,
+        cycle_budget: 60_000,
+        jitter_seed: 1,
+    }
+}

@@ -1,0 +1,4 @@
+//! The integration tests of this crate, in one binary so that it is linked once.
+
+mod generated;
+mod samples;

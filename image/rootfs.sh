@@ -1,0 +1,18 @@
+#!/bin/sh
+# Assembles the image's file system: the binary, the shared libraries that it loads, the CA roots and one user.
+# The Dockerfile and `cargo xtask image` both run this, so they make the same image.
+set -eu
+binary=$1
+root=$2
+
+install -D -m 0755 "$binary" "$root/gitops-reverser"
+for library in $(ldd "$binary" | grep -o '/[^ ]*'); do
+    install -D -m 0755 "$library" "$root$library"
+done
+install -D -m 0644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-certificates.crt"
+echo 'nonroot:x:65532:65532::/nonexistent:/nonexistent' >"$root/etc/passwd"
+echo 'nonroot:x:65532:' >"$root/etc/group"
+echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
+# The mount point of the data directory. The Pod's volume makes it writable.
+mkdir -p "$root/var/lib/gitops-reverser"
+chmod -R a+rX "$root"

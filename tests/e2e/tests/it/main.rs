@@ -1,0 +1,44 @@
+//! The whole product on a real control plane and a real Git host, used as a person uses it.
+//!
+//! `rng`, `documents` and `plan` are shared; each other module is one promise. Every test starts its own stage, so they can run side by side.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::disallowed_methods,
+    reason = "a test and its helpers report a failure by panicking"
+)]
+
+mod commits;
+mod documents;
+mod plan;
+mod rng;
+
+mod audit;
+mod bursts;
+mod chart;
+mod contention;
+mod defaults;
+mod edit;
+mod encrypted;
+mod fleet;
+mod gitea;
+mod guides;
+mod hosts;
+mod journal;
+mod kills;
+mod kustomize;
+mod leaks;
+mod namespaces;
+mod needles;
+mod peer;
+mod proxy;
+mod record;
+mod recovery;
+mod rivals;
+mod soak;
+mod ssh;
+mod verbs;
+mod views;
+mod wire;
+mod worded;

@@ -1,0 +1,9 @@
+//! The integration tests of this crate, in one binary so that it is linked once.
+
+mod built;
+mod corpus;
+mod fuzz;
+mod kustomize;
+mod rows;
+mod vectors;
+mod wording;

@@ -1,0 +1,46 @@
+//! What has to be there before anything is started, each told in one line when it is not.
+
+use std::net::{Ipv4Addr, TcpListener};
+
+use anyhow::{Context, Result, ensure};
+use e2e::installation::Ports;
+
+use super::Arguments;
+
+/// Fails with one line when something is missing.
+pub(super) fn check(arguments: &Arguments) -> Result<()> {
+    toolchain::machine::check_prerequisites()?;
+    if let Some(kubeconfig) = &arguments.kubeconfig {
+        ensure!(
+            kubeconfig.is_file(),
+            "there is no kubeconfig {}",
+            kubeconfig.display()
+        );
+    }
+    if let Some(ports) = ports(arguments)? {
+        for port in [ports.api, ports.health, ports.metrics] {
+            let free = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+            free.map(drop).with_context(|| {
+                format!("port {port} of 127.0.0.1 cannot be used, choose others with --first-port")
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the ports that the operator was told to take.
+pub(super) fn ports(arguments: &Arguments) -> Result<Option<Ports>> {
+    let Some(first) = arguments.first_port else {
+        return Ok(None);
+    };
+    let after = |more: u16| {
+        first
+            .checked_add(more)
+            .with_context(|| format!("there are no two ports after {first}"))
+    };
+    Ok(Some(Ports {
+        api: first,
+        health: after(1)?,
+        metrics: after(2)?,
+    }))
+}

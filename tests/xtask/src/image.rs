@@ -1,0 +1,102 @@
+//! `cargo xtask image`: the container image as an OCI archive, without a daemon or a base image.
+//!
+//! The binary is built on this machine instead of in the Dockerfile's first stage; the final stage is the
+//! Dockerfile's own, run by buildah.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+use anyhow::{Context, Result};
+use clap::Args;
+use toolchain::machine;
+use toolchain::repository::root;
+
+use crate::build::{cargo_succeeds, succeeds};
+
+/// Build the container image as an OCI archive, without a daemon.
+#[derive(Debug, Args)]
+pub(crate) struct Arguments {
+    /// The name of the image; the default is the chart's.
+    #[arg(long, default_value = concat!("localhost/gitops-reverser:", env!("CARGO_PKG_VERSION")))]
+    tag: String,
+    /// Where to write the archive [default: target/gitops-reverser.oci.tar].
+    #[arg(long, value_name = "FILE")]
+    output: Option<PathBuf>,
+    /// Package this binary instead of making a release build.
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
+    let profiles = std::env::current_exe()?;
+    let target = profiles.ancestors().nth(2).context("no target directory")?;
+    let buildah = machine::install("buildah", "buildah")?;
+    let binary = match &arguments.binary {
+        Some(binary) => binary.clone(),
+        None => {
+            cargo_succeeds(&[
+                "build",
+                "--locked",
+                "--release",
+                "--package",
+                "gitops-reverser",
+            ])?;
+            target.join("release/gitops-reverser")
+        }
+    };
+    let default = target.join("gitops-reverser.oci.tar");
+    let output = arguments.output.as_ref().unwrap_or(&default);
+    package(
+        &buildah,
+        &binary,
+        &arguments.tag,
+        output,
+        &target.join("image"),
+    )?;
+    println!("{} holds {}", output.display(), arguments.tag);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Packages the binary that the tests use, and puts the archive beside it for the suite `image`.
+pub(crate) fn build_for_tests() -> Result<()> {
+    let binary = std::env::current_exe()?.with_file_name("gitops-reverser");
+    let arguments = Arguments {
+        tag: "localhost/gitops-reverser:test".to_owned(),
+        output: Some(binary.with_extension("oci.tar")),
+        binary: Some(binary),
+    };
+    run(&arguments).map(drop)
+}
+
+fn package(buildah: &Path, binary: &Path, tag: &str, output: &Path, scratch: &Path) -> Result<()> {
+    if scratch.exists() {
+        fs::remove_dir_all(scratch)
+            .with_context(|| format!("cannot remove {}", scratch.display()))?;
+    }
+    let context = scratch.join("build");
+    let assemble = root().join("image/rootfs.sh");
+    succeeds(
+        Command::new(assemble)
+            .arg(binary)
+            .arg(context.join("rootfs")),
+    )?;
+    let dockerfile = fs::read_to_string(root().join("Dockerfile"))?;
+    let final_stage = dockerfile.rfind("\nFROM ");
+    let final_stage = &dockerfile[final_stage.context("the Dockerfile has only one stage")?..];
+    fs::write(
+        context.join("Dockerfile"),
+        final_stage.replace("--from=build ", ""),
+    )?;
+    let buildah = || {
+        let mut command = Command::new(buildah);
+        command.args(["--storage-driver", "vfs", "--root"]);
+        command.arg(scratch.join("storage"));
+        command
+    };
+    let build = ["build", "--isolation", "chroot", "--tag", tag];
+    succeeds(buildah().args(build).arg(&context))?;
+    let archive = format!("oci-archive:{}:{tag}", output.display());
+    succeeds(buildah().args(["push", "--quiet", tag, &archive]))?;
+    fs::remove_dir_all(scratch).with_context(|| format!("cannot remove {}", scratch.display()))
+}
