@@ -168,10 +168,36 @@ key_type!(
     /// Names one `KubeProvider`.
     KubeProviderKey
 );
-key_type!(
-    /// Names one `WatchRule`.
-    RuleKey
-);
+
+/// Names one `WatchRule` or `ClusterWatchRule`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct RuleKey {
+    /// The namespace of a `WatchRule`; `None` for a `ClusterWatchRule`.
+    pub namespace: Option<Namespace>,
+    /// The name of the rule.
+    pub name: ObjectName,
+}
+
+impl RuleKey {
+    /// Names a `WatchRule`.
+    pub fn new(namespace: Namespace, name: ObjectName) -> Self {
+        Self { namespace: Some(namespace), name }
+    }
+
+    /// Names a `ClusterWatchRule`.
+    pub fn cluster(name: ObjectName) -> Self {
+        Self { namespace: None, name }
+    }
+}
+
+impl fmt::Display for RuleKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.namespace {
+            Some(namespace) => write!(f, "{namespace}/{}", self.name),
+            None => write!(f, "{}", self.name),
+        }
+    }
+}
 
 fn check_not_empty(value: &str) -> Result<(), &'static str> {
     if value.is_empty() {

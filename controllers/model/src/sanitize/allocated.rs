@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value};
 
-use super::managers::{CONTROLLER_MANAGER, Step, owners};
+use super::managers::{Step, is_control_plane, owners};
 use crate::object::WithheldField;
 use crate::resource::ServedType;
 
@@ -29,9 +29,13 @@ pub(super) fn take_out(
     };
     match (&*served.type_id.group, served.kind.as_str()) {
         ("", "Service") => taker.service(),
-        ("", "PersistentVolumeClaim") => taker.bound("volumeName"),
+        ("", "PersistentVolumeClaim") => taker.bound(&["spec", "volumeName"]),
         ("", "PersistentVolume") => taker.persistent_volume(),
         ("", "Namespace") => taker.take(&["spec", "finalizers"]),
+        // Dropped rather than withheld: the `rules: []` of a document must not be compared with them.
+        _ if is_aggregated_role(served, taker.value) => {
+            taker.value.remove("rules");
+        }
         ("batch", "Job") => taker.job(),
         ("apiextensions.k8s.io", "CustomResourceDefinition") if taker.ca_is_injected() => {
             taker.take(&["spec", "conversion", "webhook", "clientConfig", "caBundle"]);
@@ -42,6 +46,12 @@ pub(super) fn take_out(
         ) if taker.ca_is_injected() => taker.webhooks(),
         _ => {}
     }
+}
+
+/// Returns whether the object is a ClusterRole whose `rules` the aggregation controller writes.
+pub fn is_aggregated_role(served: &ServedType, value: &Map<String, Value>) -> bool {
+    (&*served.type_id.group, served.kind.as_str()) == ("rbac.authorization.k8s.io", "ClusterRole")
+        && value.get("aggregationRule").is_some_and(Value::is_object)
 }
 
 struct Taker<'a> {
@@ -83,17 +93,20 @@ impl Taker<'_> {
     }
 
     fn persistent_volume(&mut self) {
-        self.bound("claimRef");
+        self.bound(&["spec", "claimRef"]);
+        for field in ["apiVersion", "kind"] {
+            self.bound(&["spec", "claimRef", field]);
+        }
         for field in ["uid", "resourceVersion"] {
             self.take(&["spec", "claimRef", field]);
         }
     }
 
     /// Takes a field that the binding controller filled in, and keeps one that somebody else set.
-    fn bound(&mut self, field: &str) {
-        let owners = owners(self.metadata, &[Step::Field("spec"), Step::Field(field)]);
-        if owners.iter().all(|owner| *owner == CONTROLLER_MANAGER) {
-            self.take(&["spec", field]);
+    fn bound(&mut self, path: &[&str]) {
+        let steps: Vec<Step<'_>> = path.iter().map(|field| Step::Field(field)).collect();
+        if owners(self.metadata, &steps).into_iter().all(is_control_plane) {
+            self.take(path);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::generated::{is_generated_endpoints, is_generated_slice};
 use crate::object::{LeftOut, LiveObject};
 use crate::resource::ResourceId;
 
@@ -56,6 +57,10 @@ fn generated(
             Some("release record of Helm")
         }
         ("", "configmaps" | "endpoints") if leader => Some("leader-election record"),
+        ("", "endpoints") if is_generated_endpoints(live, metadata) => Some("endpoints of a Service"),
+        ("discovery.k8s.io", "endpointslices") if is_generated_slice(id, metadata) => {
+            Some("endpoints of a Service")
+        }
         ("apiregistration.k8s.io", "apiservices")
             if labelled("kube-aggregator.kubernetes.io/automanaged").is_some() =>
         {

@@ -2,8 +2,20 @@
 
 use serde_json::{Map, Value};
 
-/// The manager name of the built-in controllers.
-pub(super) const CONTROLLER_MANAGER: &str = "kube-controller-manager";
+/// Field manager names of the built-in controllers. The name is that of the binary, so it differs where a
+/// distribution runs the whole control plane in one process (k3s, MicroK8s).
+const CONTROL_PLANE: [&str; 5] = [
+    "kube-controller-manager",
+    "kube-apiserver",
+    "k3s",
+    "k3s-server",
+    "kubelite",
+];
+
+/// Returns whether a field manager is part of the Kubernetes control plane.
+pub(super) fn is_control_plane(manager: &str) -> bool {
+    CONTROL_PLANE.contains(&manager)
+}
 
 /// One step into an object, as managed fields spell it.
 pub(super) enum Step<'a> {
@@ -55,7 +67,7 @@ pub(super) fn scaled(metadata: &Map<String, Value>) -> Vec<(Vec<String>, &str)> 
 /// Says whether a manager is a controller that scales. People scale through the same subresource with many
 /// tools, so only what is known to be a controller counts as one.
 fn is_autoscaler(manager: &str) -> bool {
-    manager == CONTROLLER_MANAGER || manager.starts_with("keda") || manager.contains("autoscaler")
+    is_control_plane(manager) || manager.starts_with("keda") || manager.contains("autoscaler")
 }
 
 /// Collects the paths that end in no further field.

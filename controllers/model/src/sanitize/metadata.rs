@@ -20,24 +20,28 @@ pub const SERVER_OWNED_METADATA: &[&str] = &[
 
 /// Labels that controllers keep their books in, by prefix.
 const LABEL_PREFIXES: &[&str] = &[
-    "kustomize.toolkit.fluxcd.io/",
     "kro.run/",
     "applyset.kubernetes.io/",
 ];
 /// Labels that controllers keep their books in, by key.
 const LABEL_KEYS: &[&str] = &[
+    // Flux's other labels, such as `prune: disabled`, are set by people.
+    "kustomize.toolkit.fluxcd.io/name",
+    "kustomize.toolkit.fluxcd.io/namespace",
+    "kustomize.toolkit.fluxcd.io/checksum",
+    "argocd.argoproj.io/instance",
     "helm.toolkit.fluxcd.io/name",
     "helm.toolkit.fluxcd.io/namespace",
     "kubernetes.io/metadata.name",
 ];
 /// Annotations that controllers keep their books in, by prefix.
+/// Not `meta.helm.sh/`: without those Helm refuses to upgrade a release that was restored from Git.
 const ANNOTATION_PREFIXES: &[&str] = &[
     "kubectl.kubernetes.io/",
     "control-plane.alpha.kubernetes.io/",
     "deployment.kubernetes.io/",
     "applyset.kubernetes.io/",
     "pv.kubernetes.io/",
-    "meta.helm.sh/",
 ];
 /// Annotations that controllers keep their books in, by key. What a person sets under Flux's prefix
 /// (`prune`, `ssa`, `reconcile`, `force`, `substitute`) is not among them.
@@ -52,6 +56,7 @@ const ANNOTATION_KEYS: &[&str] = &[
     "autoscaling.alpha.kubernetes.io/conditions",
     "autoscaling.alpha.kubernetes.io/current-metrics",
     "kcp.io/cluster",
+    "cloud.google.com/neg-status",
     "batch.kubernetes.io/job-tracking",
     "deprecated.daemonset.template.generation",
     "volume.kubernetes.io/selected-node",

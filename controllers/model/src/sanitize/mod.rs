@@ -7,6 +7,7 @@
 
 mod allocated;
 mod filled;
+mod generated;
 mod intent;
 mod managers;
 mod metadata;
@@ -19,6 +20,8 @@ use crate::name::{Namespace, ObjectName, Uid};
 use crate::object::{ApplierOwner, DesiredObject, LeftOut, LiveObject, ObjectDigest, text_of};
 use crate::resource::ResourceId;
 
+pub use allocated::is_aggregated_role;
+pub use generated::{has_generated_objects, left_out_by_wildcard};
 pub use metadata::{SERVER_OWNED_METADATA, is_bookkeeping_annotation, is_bookkeeping_label};
 
 /// How deep the fields of an object may be nested. Readers of JSON stop a little deeper, and what they do not read

@@ -401,3 +401,91 @@ fn rv_7_an_object_that_is_nested_too_deeply_to_be_read_again_is_left_out_by_name
     };
     assert!(problem.contains("100 levels"), "{problem}");
 }
+
+/// An object `n/default` with these further metadata and top-level fields.
+fn with_fields(group: &str, resource: &str, kind: &str, mut metadata: Value, mut fields: Value) -> LiveObject {
+    metadata["name"] = json!("default");
+    metadata["namespace"] = json!("n");
+    fields["metadata"] = metadata;
+    live(group, resource, kind, fields)
+}
+
+fn managed_by(manager: &str, fields: Value) -> Value {
+    json!({"managedFields": [managed(manager, "", fields)]})
+}
+
+#[test]
+fn labels_that_steer_a_tool_stay_and_its_bookkeeping_goes() {
+    let labels = json!({"kustomize.toolkit.fluxcd.io/prune": "disabled", "app.kubernetes.io/managed-by": "Helm"});
+    let annotations = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "n"});
+    let mut metadata = json!({"labels": labels, "annotations": annotations});
+    metadata["labels"]["kustomize.toolkit.fluxcd.io/name"] = json!("apps");
+    metadata["labels"]["argocd.argoproj.io/instance"] = json!("apps");
+    metadata["annotations"]["cloud.google.com/neg-status"] = json!("{}");
+    let kept = value(&with_fields("", "services", "Service", metadata, json!({})));
+    assert_eq!(kept["metadata"]["labels"], labels);
+    assert_eq!(kept["metadata"]["annotations"], annotations);
+}
+
+#[test]
+fn the_autoscaler_of_k3s_is_a_controller() {
+    let metadata = json!({"managedFields": [managed("k3s", "scale", json!({"f:spec": {"f:replicas": {}}}))]});
+    let scaled = with_fields("apps", "deployments", "Deployment", metadata, json!({"spec": {"replicas": 5}}));
+    assert_eq!(filled(&scaled), ["spec.replicas by Autoscaler { manager: \"k3s\" }"]);
+}
+
+#[test]
+fn binding_a_reserved_volume_adds_nothing_to_its_claim_reference() {
+    let reference = |fields: Value| json!({"f:spec": {"f:claimRef": fields}});
+    let metadata = json!({"managedFields": [
+        managed("kube-controller-manager", "", reference(json!({"f:apiVersion": {}, "f:kind": {}, "f:uid": {}}))),
+        managed("kubectl", "", reference(json!({"f:name": {}, "f:namespace": {}}))),
+    ]});
+    let spec = json!({"spec": {"claimRef": {
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "name": "c", "namespace": "n", "uid": "u",
+    }}});
+    let volume = with_fields("", "persistentvolumes", "PersistentVolume", metadata, spec);
+    assert_eq!(value(&volume)["spec"]["claimRef"], json!({"name": "c", "namespace": "n"}));
+}
+
+#[test]
+fn only_hand_written_endpoints_are_mirrored() {
+    let subsets = json!({"subsets": [{"addresses": [{"ip": "192.0.2.1"}]}]});
+    let writes = |manager: &str| managed_by(manager, json!({"f:subsets": {}}));
+    let label = json!({"labels": {"endpoints.kubernetes.io/managed-by": "endpoint-controller"}});
+    for (metadata, fields, mirrored) in [
+        (writes("kubectl"), subsets.clone(), true),
+        (json!({}), subsets.clone(), true),
+        (writes("kube-controller-manager"), subsets.clone(), false),
+        (writes("kube-apiserver"), subsets.clone(), false),
+        (label, subsets, false),
+        (json!({}), json!({}), false),
+    ] {
+        let endpoints = with_fields("", "endpoints", "Endpoints", metadata.clone(), fields);
+        assert_eq!(sanitize(&endpoints).is_ok(), mirrored, "{metadata}");
+    }
+    for (manager, mirrored) in [("staff", true), ("endpointslice-controller.k8s.io", false)] {
+        let metadata = json!({"labels": {"endpointslice.kubernetes.io/managed-by": manager}});
+        let slice = with_fields("discovery.k8s.io", "endpointslices", "EndpointSlice", metadata, json!({}));
+        assert_eq!(sanitize(&slice).is_ok(), mirrored, "{manager}");
+    }
+}
+
+#[test]
+fn a_wildcard_leaves_out_an_untouched_default_account_and_claims_of_stateful_sets() {
+    let account = |metadata, fields| with_fields("", "serviceaccounts", "ServiceAccount", metadata, fields);
+    let claim = |manager| {
+        let metadata = managed_by(manager, json!({"f:spec": {"f:accessModes": {}}}));
+        with_fields("", "persistentvolumeclaims", "PersistentVolumeClaim", metadata, json!({}))
+    };
+    for (object, left_out) in [
+        (account(json!({}), json!({})), true),
+        (account(json!({"annotations": {"a": "b"}}), json!({})), false),
+        (account(json!({}), json!({"imagePullSecrets": [{"name": "a"}]})), false),
+        (claim("kube-controller-manager"), true),
+        (claim("kubectl"), false),
+    ] {
+        assert_eq!(left_out_by_wildcard(&object).is_some(), left_out, "{:?}", object.value);
+        assert!(sanitize(&object).is_ok(), "a rule that names the type mirrors it");
+    }
+}
