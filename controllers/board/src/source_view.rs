@@ -101,6 +101,11 @@ pub enum RuleResolution {
         /// Both rules and both scopes, for a person.
         message: String,
     },
+    /// A ClusterWatchRule selects a type that its grants do not include, so nothing of it is watched.
+    NotAllowed {
+        /// The grants and the type, for a person.
+        message: String,
+    },
 }
 
 impl TargetStreams {

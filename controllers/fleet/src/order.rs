@@ -204,7 +204,7 @@ impl FleetHandle {
         self.send(Command::Refresh(key.clone())).await
     }
 
-    /// Keeps a source running. Another stamp replaces it.
+    /// Keeps a source running while a target uses it. Another stamp replaces it.
     ///
     /// # Errors
     /// Fails when the fleet has ended.

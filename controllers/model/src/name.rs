@@ -181,12 +181,18 @@ pub struct RuleKey {
 impl RuleKey {
     /// Names a `WatchRule`.
     pub fn new(namespace: Namespace, name: ObjectName) -> Self {
-        Self { namespace: Some(namespace), name }
+        Self {
+            namespace: Some(namespace),
+            name,
+        }
     }
 
     /// Names a `ClusterWatchRule`.
     pub fn cluster(name: ObjectName) -> Self {
-        Self { namespace: None, name }
+        Self {
+            namespace: None,
+            name,
+        }
     }
 }
 

@@ -265,7 +265,7 @@ fn source_wakes(before: Option<&SourceView>, now: &SourceView) -> WakesWithin {
                 .rules
                 .keys()
                 .chain(old.iter().flat_map(|old| old.rules.keys()));
-            wakes.extend(rules.map(|rule| soon(Wake::WatchRule(NamespacedName::from(rule)))));
+            wakes.extend(rules.map(|rule| soon(Wake::rule(rule))));
         }
     }
     wakes

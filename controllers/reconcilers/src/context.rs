@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use branch::HostLimiter;
-use crds::{GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
+use crds::{ClusterWatchRule, GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
 use fleet::FleetHandle;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use kube::runtime::reflector::Store;
@@ -17,6 +17,7 @@ use crate::fingerprint_key::FingerprintKeys;
 use crate::place::NamespacedName;
 use crate::routes::Wakes;
 use crate::settings::Settings;
+use crate::watch_rule::Rule;
 
 /// Everything around the reconcilers.
 pub(crate) struct Context {
@@ -41,6 +42,7 @@ pub(crate) struct Stores {
     pub(crate) kube_providers: Store<KubeProvider>,
     pub(crate) git_targets: Store<GitTarget>,
     pub(crate) watch_rules: Store<WatchRule>,
+    pub(crate) cluster_watch_rules: Store<ClusterWatchRule>,
     pub(crate) namespaces: Store<Namespace>,
 }
 
@@ -105,10 +107,19 @@ impl Stores {
             .state_filter(|target| kube_provider_of(target).as_ref() == Some(provider))
     }
 
-    /// Returns the WatchRules that feed a GitTarget.
-    pub(crate) fn rules_of(&self, target: &NamespacedName) -> Vec<Arc<WatchRule>> {
-        self.watch_rules
-            .state_filter(|rule| git_target_of(rule).as_ref() == Some(target))
+    /// Returns the WatchRules and ClusterWatchRules that feed a GitTarget, in a stable order.
+    pub(crate) fn rules_of(&self, target: &NamespacedName) -> Vec<Rule> {
+        self.rules_where(|named| named == target)
+    }
+
+    /// Returns the rules of both kinds whose GitTarget reference matches, in a stable order.
+    pub(crate) fn rules_where(&self, matches: impl Fn(&NamespacedName) -> bool) -> Vec<Rule> {
+        let namespaced = self.watch_rules.state().into_iter().map(Rule::from);
+        let cluster = self.cluster_watch_rules.state().into_iter().map(Rule::from);
+        let feeds = |rule: &Rule| rule.target().is_some_and(|target| matches(&target));
+        let mut rules: Vec<Rule> = namespaced.chain(cluster).filter(feeds).collect();
+        rules.sort_by_cached_key(Rule::key);
+        rules
     }
 }
 
@@ -139,11 +150,6 @@ pub(crate) fn kube_provider_of(target: &GitTarget) -> Option<NamespacedName> {
     let own = target.namespace()?;
     let reference = &target.spec.kube_provider_ref;
     NamespacedName::named(reference.namespace_or(&own), &reference.name)
-}
-
-/// Returns the GitTarget that a WatchRule names.
-pub(crate) fn git_target_of(rule: &WatchRule) -> Option<NamespacedName> {
-    NamespacedName::named(&rule.namespace()?, &rule.spec.git_target_ref.name)
 }
 
 /// Returns the value of the annotation that asks for a fresh look, when it was not acted on yet.

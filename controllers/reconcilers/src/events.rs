@@ -84,6 +84,11 @@ impl EventRecorder {
     }
 }
 
+/// Events about a cluster-scoped object live in `default`, where `kubectl describe` looks for them.
+fn event_namespace(about: &ObjectReference) -> String {
+    about.namespace.as_deref().unwrap_or("default").to_owned()
+}
+
 fn news_of_ready<K: Resource<DynamicType = ()>>(
     object: &K,
     before: &[Condition],
@@ -232,9 +237,7 @@ impl EventWriter {
     }
 
     async fn write(&mut self, news: PendingEvent) {
-        let Some(namespace) = news.about.namespace.clone() else {
-            return;
-        };
+        let namespace = event_namespace(&news.about);
         let known = self.written.iter().position(|(known, ..)| *known == news);
         let known = known.and_then(|index| self.written.remove(index));
         let api: Api<Event> = Api::namespaced(self.client.clone(), &namespace);
@@ -323,7 +326,7 @@ fn event(news: &PendingEvent, instance: &str, now: Time) -> Event {
                 .name
                 .as_ref()
                 .map(|name| format!("{}.", shortened(name))),
-            namespace: news.about.namespace.clone(),
+            namespace: Some(event_namespace(&news.about)),
             ..ObjectMeta::default()
         },
         involved_object: news.about.clone(),

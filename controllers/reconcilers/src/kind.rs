@@ -23,8 +23,14 @@ const MAX_CONCURRENT_RECONCILES: usize = 16;
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
+/// The name of an object: a [`NamespacedName`], or a plain name for a cluster-scoped kind.
+pub(crate) trait Name: Ord + Clone + std::fmt::Display + Send + Sync + 'static {}
+
+impl Name for NamespacedName {}
+impl Name for model::ObjectName {}
+
 /// One kind of configuration object.
-pub(crate) trait Kind: Send + Sync + 'static {
+pub(crate) trait Kind<N = NamespacedName>: Send + Sync + 'static {
     /// The kind's name, for the log.
     const NAME: &'static str;
 
@@ -34,7 +40,7 @@ pub(crate) trait Kind: Send + Sync + 'static {
     /// Looks at one object, brings about what follows, and says when to look again.
     fn reconcile(
         &self,
-        place: &NamespacedName,
+        place: &N,
         memory: &mut Self::Memory,
     ) -> impl Future<Output = Result<Next, Failure>> + Send;
 }
@@ -50,21 +56,21 @@ pub(crate) enum Next {
 
 /// A wake-up for one object, and how long it may wait for others to join it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct WakeUp {
-    pub(crate) place: NamespacedName,
+pub(crate) struct WakeUp<N = NamespacedName> {
+    pub(crate) place: N,
     pub(crate) within: Duration,
 }
 
 /// Creates the two ends of a kind's inbox.
-pub(crate) fn inbox() -> (mpsc::Sender<WakeUp>, mpsc::Receiver<WakeUp>) {
+pub(crate) fn inbox<N>() -> (mpsc::Sender<WakeUp<N>>, mpsc::Receiver<WakeUp<N>>) {
     mpsc::channel(INBOX_CAPACITY)
 }
 
 /// Runs one kind until the token is cancelled. Looks that are under way are dropped then: each of them can
 /// be made again from what the API server holds.
-pub(crate) async fn run<K: Kind>(
+pub(crate) async fn run<K: Kind<N>, N: Name>(
     kind: Arc<K>,
-    inbox: mpsc::Receiver<WakeUp>,
+    inbox: mpsc::Receiver<WakeUp<N>>,
     shutdown: CancellationToken,
 ) {
     let looks = ReconcileLoop {
@@ -82,20 +88,20 @@ pub(crate) async fn run<K: Kind>(
 /// What a look gives back: the memory that it was lent, and when to look again.
 type Reconciled<M> = (M, Result<Next, Failure>);
 
-struct ReconcileLoop<K: Kind> {
+struct ReconcileLoop<K: Kind<N>, N: Name> {
     kind: Arc<K>,
     started: Instant,
-    schedule: Schedule,
+    schedule: Schedule<N>,
     /// A memory is here or with the look that is under way.
-    memories: BTreeMap<NamespacedName, K::Memory>,
+    memories: BTreeMap<N, K::Memory>,
     /// How many reconciles of each object have failed in a row.
-    failures: BTreeMap<NamespacedName, u32>,
+    failures: BTreeMap<N, u32>,
     running: JoinSet<Reconciled<K::Memory>>,
-    who: BTreeMap<Id, NamespacedName>,
+    who: BTreeMap<Id, N>,
 }
 
-impl<K: Kind> ReconcileLoop<K> {
-    async fn run(mut self, mut inbox: mpsc::Receiver<WakeUp>, shutdown: CancellationToken) {
+impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
+    async fn run(mut self, mut inbox: mpsc::Receiver<WakeUp<N>>, shutdown: CancellationToken) {
         loop {
             self.start_due();
             let next = self.next_start();
@@ -116,7 +122,7 @@ impl<K: Kind> ReconcileLoop<K> {
         u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    fn wake(&mut self, wake_up: WakeUp) {
+    fn wake(&mut self, wake_up: WakeUp<N>) {
         let at = self.now().saturating_add(millis(wake_up.within));
         self.schedule.wake(wake_up.place, at);
     }
@@ -177,7 +183,7 @@ impl<K: Kind> ReconcileLoop<K> {
     }
 
     /// Counts a failure after `earlier` ones in a row and returns how long to wait.
-    fn back_off(&mut self, name: &NamespacedName, earlier: u32) -> Duration {
+    fn back_off(&mut self, name: &N, earlier: u32) -> Duration {
         self.failures
             .insert(name.clone(), earlier.saturating_add(1));
         MIN_BACKOFF

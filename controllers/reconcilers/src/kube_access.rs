@@ -4,9 +4,12 @@
 //! none, and no proxy is built into it.
 
 use kube::Client;
+use kube::client::ClientBuilder;
 use kube::config::{
     AuthInfo, Cluster, Config, InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError,
 };
+
+use crate::rate_limit::RateLimit;
 
 /// What stands in the way when a kubeconfig names a proxy.
 pub(crate) const NAMES_A_PROXY: &str = "its cluster has proxy-url, and clusters are not reached through a proxy; take \
@@ -57,11 +60,15 @@ pub async fn own_client() -> Result<Client, OwnClusterError> {
 
 /// Makes the client of a kubeconfig that was checked, or says what in it makes none. The errors of the library are not
 /// kept: they may quote what could not be read.
-pub(crate) async fn client(kubeconfig: Kubeconfig) -> Result<Client, &'static str> {
+pub(crate) async fn client(
+    kubeconfig: Kubeconfig,
+    limit: RateLimit,
+) -> Result<Client, &'static str> {
     let config = config(kubeconfig)
         .await
         .map_err(|error| of_config(&error))?;
-    Client::try_from(config).map_err(|error| of_client(&error))
+    let builder = ClientBuilder::try_from(config).map_err(|error| of_client(&error))?;
+    Ok(builder.with_layer(&limit).build())
 }
 
 /// Says whether a cluster is to be reached through a proxy.
@@ -162,7 +169,9 @@ mod tests {
             return;
         }
         let _installed = rustls::crypto::ring::default_provider().install_default();
-        let other = client(kubeconfig(SERVER, "token: t")).await.map(drop);
+        let other = client(kubeconfig(SERVER, "token: t"), RateLimit::default())
+            .await
+            .map(drop);
         println!("other cluster: {other:?}");
         match own_client().await {
             Ok(_) => println!("own cluster: reached"),
@@ -249,7 +258,10 @@ mod tests {
                 "certificates and its key",
             ),
         ] {
-            let problem = client(kubeconfig(&cluster, user)).await.err().unwrap();
+            let problem = client(kubeconfig(&cluster, user), RateLimit::default())
+                .await
+                .err()
+                .unwrap();
             assert!(problem.contains(expected), "{problem}");
         }
     }

@@ -27,6 +27,7 @@ mod known_hosts;
 mod kube_access;
 mod metrics;
 mod proof;
+mod rate_limit;
 mod remote_access;
 mod settings;
 mod signing;

@@ -93,6 +93,15 @@ pub(crate) fn register(registrar: &mut Registrar, stores: Stores) -> Result<(), 
                 status.map(|status| &*status.conditions),
             );
         }
+        for object in stores.cluster_watch_rules.state() {
+            let status = object.status.as_ref();
+            observe(
+                seen,
+                "ClusterWatchRule",
+                object.as_ref(),
+                status.map(|status| &*status.conditions),
+            );
+        }
         for object in stores.git_targets.state() {
             let status = object.status.as_ref();
             observe(
@@ -167,6 +176,7 @@ mod tests {
             git_providers: reflector::store().0,
             git_branches: reflector::store().0,
             kube_providers: reflector::store().0,
+            cluster_watch_rules: reflector::store().0,
             git_targets,
             watch_rules: reflector::store().0,
             namespaces: reflector::store().0,

@@ -65,13 +65,13 @@ macro_rules! key_of_kind {
     };
 }
 
-key_of_kind!(
-    TargetKey,
-    GitBranchKey,
-    GitProviderKey,
-    KubeProviderKey,
-    RuleKey
-);
+key_of_kind!(TargetKey, GitBranchKey, GitProviderKey, KubeProviderKey);
+
+impl From<&NamespacedName> for RuleKey {
+    fn from(name: &NamespacedName) -> Self {
+        Self::new(name.namespace.clone(), name.name.clone())
+    }
+}
 
 /// Returns the incarnation of an object that the API server stored.
 pub(crate) fn uid(object: &impl ResourceExt) -> Option<Uid> {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use crds::{GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
+use crds::{ClusterWatchRule, GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::ResourceExt;
+use model::{ObjectName, RuleKey};
 use tokio::sync::mpsc;
 
 use crate::context::Stores;
@@ -21,6 +22,18 @@ pub(crate) enum Wake {
     KubeProvider(NamespacedName),
     GitTarget(NamespacedName),
     WatchRule(NamespacedName),
+    ClusterWatchRule(ObjectName),
+}
+
+impl Wake {
+    /// Wakes a rule of either kind.
+    pub(crate) fn rule(key: &RuleKey) -> Self {
+        let name = key.name.clone();
+        match key.namespace.clone() {
+            Some(namespace) => Self::WatchRule(NamespacedName { namespace, name }),
+            None => Self::ClusterWatchRule(name),
+        }
+    }
 }
 
 /// The inboxes of all kinds, to be written. Cheap to clone.
@@ -29,6 +42,7 @@ pub(crate) struct Wakes {
     git_provider: mpsc::Sender<WakeUp>,
     git_branch: mpsc::Sender<WakeUp>,
     kube_provider: mpsc::Sender<WakeUp>,
+    cluster_watch_rule: mpsc::Sender<WakeUp<ObjectName>>,
     git_target: mpsc::Sender<WakeUp>,
     watch_rule: mpsc::Sender<WakeUp>,
 }
@@ -39,6 +53,7 @@ pub(crate) struct Inboxes {
     pub(crate) git_provider: mpsc::Receiver<WakeUp>,
     pub(crate) git_branch: mpsc::Receiver<WakeUp>,
     pub(crate) kube_provider: mpsc::Receiver<WakeUp>,
+    pub(crate) cluster_watch_rule: mpsc::Receiver<WakeUp<ObjectName>>,
     pub(crate) git_target: mpsc::Receiver<WakeUp>,
     pub(crate) watch_rule: mpsc::Receiver<WakeUp>,
 }
@@ -49,12 +64,14 @@ impl Wakes {
         let (git_provider, git_provider_inbox) = kind::inbox();
         let (git_branch, git_branch_inbox) = kind::inbox();
         let (kube_provider, kube_provider_inbox) = kind::inbox();
+        let (cluster_watch_rule, cluster_watch_rule_inbox) = kind::inbox();
         let (git_target, git_target_inbox) = kind::inbox();
         let (watch_rule, watch_rule_inbox) = kind::inbox();
         let wakes = Self {
             git_provider,
             git_branch,
             kube_provider,
+            cluster_watch_rule,
             git_target,
             watch_rule,
         };
@@ -62,6 +79,7 @@ impl Wakes {
             git_provider: git_provider_inbox,
             git_branch: git_branch_inbox,
             kube_provider: kube_provider_inbox,
+            cluster_watch_rule: cluster_watch_rule_inbox,
             git_target: git_target_inbox,
             watch_rule: watch_rule_inbox,
         };
@@ -74,6 +92,10 @@ impl Wakes {
             Wake::GitProvider(place) => (&self.git_provider, place),
             Wake::GitBranch(place) => (&self.git_branch, place),
             Wake::KubeProvider(place) => (&self.kube_provider, place),
+            Wake::ClusterWatchRule(place) => {
+                let _ended = self.cluster_watch_rule.send(WakeUp { place, within }).await;
+                return;
+            }
             Wake::GitTarget(place) => (&self.git_target, place),
             Wake::WatchRule(place) => (&self.watch_rule, place),
         };
@@ -120,7 +142,7 @@ pub(crate) fn kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> V
     let rules = watch_rule::watches::on_kube_provider(change, stores).into_iter();
     own.map(Wake::KubeProvider)
         .chain(targets.map(Wake::GitTarget))
-        .chain(rules.map(Wake::WatchRule))
+        .chain(rules)
         .collect()
 }
 
@@ -132,17 +154,18 @@ pub(crate) fn git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Wak
     targets
         .map(Wake::GitTarget)
         .chain(branches.map(Wake::GitBranch))
-        .chain(rules.map(Wake::WatchRule))
+        .chain(rules)
         .collect()
 }
 
 /// Returns whom a change of a WatchRule wakes.
 pub(crate) fn watch_rule(change: &Change<WatchRule>) -> Vec<Wake> {
-    let own = watch_rule::watches::on_self(change)
-        .into_iter()
-        .map(Wake::WatchRule);
-    let targets = git_target::watches::on_watch_rule(change).into_iter();
-    own.chain(targets.map(Wake::GitTarget)).collect()
+    watch_rule::watches::on_self(change)
+}
+
+/// Returns whom a change of a ClusterWatchRule wakes.
+pub(crate) fn cluster_watch_rule(change: &Change<ClusterWatchRule>, _: &Stores) -> Vec<Wake> {
+    watch_rule::watches::on_self(change)
 }
 
 /// Returns whom a change of a Namespace wakes: only its labels count.
@@ -159,7 +182,7 @@ pub(crate) fn namespace(change: &Change<Namespace>, stores: &Stores) -> Vec<Wake
     branches
         .map(Wake::GitBranch)
         .chain(targets.map(Wake::GitTarget))
-        .chain(rules.map(Wake::WatchRule))
+        .chain(rules)
         .collect()
 }
 
@@ -220,6 +243,7 @@ mod tests {
             git_providers,
             git_branches,
             kube_providers,
+            cluster_watch_rules: reflector::store().0,
             git_targets,
             watch_rules,
             namespaces,

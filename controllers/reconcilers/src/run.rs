@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use board::metrics::{RegisterError, Registrar};
 use branch::{HostLimiter, Occurrence};
-use crds::{GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
+use crds::{ClusterWatchRule, GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
 use fleet::FleetHandle;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Namespace;
@@ -66,6 +66,7 @@ struct Writers {
     git_providers: Writer<GitProvider>,
     git_branches: Writer<GitBranch>,
     kube_providers: Writer<KubeProvider>,
+    cluster_watch_rules: Writer<ClusterWatchRule>,
     git_targets: Writer<GitTarget>,
     watch_rules: Writer<WatchRule>,
     namespaces: Writer<Namespace>,
@@ -170,6 +171,7 @@ fn stores() -> (Stores, Writers) {
     let (git_providers, git_providers_writer) = reflector::store();
     let (git_branches, git_branches_writer) = reflector::store();
     let (kube_providers, kube_providers_writer) = reflector::store();
+    let (cluster_watch_rules, cluster_watch_rules_writer) = reflector::store();
     let (git_targets, git_targets_writer) = reflector::store();
     let (watch_rules, watch_rules_writer) = reflector::store();
     let (namespaces, namespaces_writer) = reflector::store();
@@ -177,6 +179,7 @@ fn stores() -> (Stores, Writers) {
         git_providers,
         git_branches,
         kube_providers,
+        cluster_watch_rules,
         git_targets,
         watch_rules,
         namespaces,
@@ -185,6 +188,7 @@ fn stores() -> (Stores, Writers) {
         git_providers: git_providers_writer,
         git_branches: git_branches_writer,
         kube_providers: kube_providers_writer,
+        cluster_watch_rules: cluster_watch_rules_writer,
         git_targets: git_targets_writer,
         watch_rules: watch_rules_writer,
         namespaces: namespaces_writer,
@@ -200,6 +204,12 @@ fn follow_everything(tasks: &mut JoinSet<()>, context: &Arc<Context>, writers: W
         context,
         writers.kube_providers,
         routes::kube_provider,
+    );
+    follow(
+        tasks,
+        context,
+        writers.cluster_watch_rules,
+        routes::cluster_watch_rule,
     );
     follow(tasks, context, writers.git_targets, routes::git_target);
     follow(tasks, context, writers.watch_rules, |change, _| {
@@ -246,12 +256,14 @@ async fn reconcile_everything(
     let git_providers = Arc::new(git_provider::GitProviders(Arc::clone(&context)));
     let git_branches = Arc::new(git_branch::GitBranches(Arc::clone(&context)));
     let kube_providers = Arc::new(kube_provider::KubeProviders(Arc::clone(&context)));
+    let cluster_rules = Arc::new(watch_rule::ClusterWatchRules(Arc::clone(&context)));
     let git_targets = Arc::new(git_target::GitTargets(Arc::clone(&context)));
     let watch_rules = Arc::new(watch_rule::WatchRules(context));
     tokio::join!(
         kind::run(git_providers, inboxes.git_provider, shutdown.clone()),
         kind::run(git_branches, inboxes.git_branch, shutdown.clone()),
         kind::run(kube_providers, inboxes.kube_provider, shutdown.clone()),
+        kind::run(cluster_rules, inboxes.cluster_watch_rule, shutdown.clone()),
         kind::run(git_targets, inboxes.git_target, shutdown.clone()),
         kind::run(watch_rules, inboxes.watch_rule, shutdown),
     );
@@ -278,6 +290,7 @@ async fn complete(stores: &Stores) -> bool {
         stores.git_providers.wait_until_ready().boxed(),
         stores.git_branches.wait_until_ready().boxed(),
         stores.kube_providers.wait_until_ready().boxed(),
+        stores.cluster_watch_rules.wait_until_ready().boxed(),
         stores.git_targets.wait_until_ready().boxed(),
         stores.watch_rules.wait_until_ready().boxed(),
         stores.namespaces.wait_until_ready().boxed(),

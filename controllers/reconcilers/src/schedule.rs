@@ -4,24 +4,31 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::Millis;
 
-use crate::place::NamespacedName;
-
 /// What is due and what is being worked on. One object is never worked on twice at once.
-#[derive(Debug, Default)]
-pub(crate) struct Schedule {
-    due: BTreeMap<NamespacedName, Millis>,
-    running: BTreeSet<NamespacedName>,
+#[derive(Debug)]
+pub(crate) struct Schedule<K> {
+    due: BTreeMap<K, Millis>,
+    running: BTreeSet<K>,
 }
 
-impl Schedule {
+impl<K> Default for Schedule<K> {
+    fn default() -> Self {
+        Self {
+            due: BTreeMap::new(),
+            running: BTreeSet::new(),
+        }
+    }
+}
+
+impl<K: Ord + Clone> Schedule<K> {
     /// Asks for a look at `at`. The earliest request counts; a later one is served by it.
-    pub(crate) fn wake(&mut self, place: NamespacedName, at: Millis) {
+    pub(crate) fn wake(&mut self, place: K, at: Millis) {
         let due = self.due.entry(place).or_insert(at);
         *due = (*due).min(at);
     }
 
     /// Takes an object that is due and marks it as being worked on.
-    pub(crate) fn take(&mut self, now: Millis) -> Option<NamespacedName> {
+    pub(crate) fn take(&mut self, now: Millis) -> Option<K> {
         let (place, _) = self
             .waiting()
             .filter(|(_, at)| **at <= now)
@@ -33,7 +40,7 @@ impl Schedule {
     }
 
     /// Records that an object is no longer worked on, and when it asked to be looked at again.
-    pub(crate) fn done(&mut self, place: NamespacedName, again_at: Option<Millis>) {
+    pub(crate) fn done(&mut self, place: K, again_at: Option<Millis>) {
         self.running.remove(&place);
         if let Some(at) = again_at {
             self.wake(place, at);
@@ -45,7 +52,7 @@ impl Schedule {
         self.waiting().map(|(_, at)| *at).min()
     }
 
-    fn waiting(&self) -> impl Iterator<Item = (&NamespacedName, &Millis)> {
+    fn waiting(&self) -> impl Iterator<Item = (&K, &Millis)> {
         self.due
             .iter()
             .filter(|(place, _)| !self.running.contains(*place))
@@ -55,6 +62,7 @@ impl Schedule {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::place::NamespacedName;
 
     fn place(name: &str) -> NamespacedName {
         NamespacedName::named("team-a", name).unwrap()

@@ -7,7 +7,7 @@ use kube::core::Status;
 /// What a fault means for whoever made the call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ApiErrorKind {
-    /// The resourceVersion is too old, so the state has to be observed anew.
+    /// The resourceVersion is too old or too large, so the state has to be observed anew.
     Expired,
     /// The server does not offer initial events on this watch.
     StreamingUnsupported,
@@ -17,7 +17,9 @@ pub(crate) enum ApiErrorKind {
     Forbidden,
     /// The server does not serve the type.
     NotServed,
-    /// Anything else: no connection, no answer, an overloaded server.
+    /// No connection, or the server sheds load: another request would fail too.
+    TryLater,
+    /// Anything else: no answer in time, an unusable one, an error of the server.
     Unavailable,
 }
 
@@ -64,6 +66,8 @@ impl ApiError {
 fn kind_of(status: &Status) -> ApiErrorKind {
     match (status.code, status.reason.as_str()) {
         (410, _) | (_, "Expired" | "Gone") => ApiErrorKind::Expired,
+        _ if is_version_too_large(status) => ApiErrorKind::Expired,
+        (429, _) => ApiErrorKind::TryLater,
         (401, _) => ApiErrorKind::Unauthenticated,
         (403, _) => ApiErrorKind::Forbidden,
         (404 | 405, _) => ApiErrorKind::NotServed,
@@ -71,6 +75,12 @@ fn kind_of(status: &Status) -> ApiErrorKind {
         (422, _) if rejects_initial_events(status) => ApiErrorKind::StreamingUnsupported,
         _ => ApiErrorKind::Unavailable,
     }
+}
+
+/// The server is behind the cursor, as after a restore of etcd.
+fn is_version_too_large(status: &Status) -> bool {
+    let mut causes = status.details.iter().flat_map(|details| &details.causes);
+    causes.any(|cause| cause.reason == "ResourceVersionTooLarge")
 }
 
 /// A server without streaming lists names one of the two parameters that only they need.
@@ -92,10 +102,14 @@ impl From<kube::Error> for ApiError {
                 error.line(),
                 error.column()
             )),
-            _ => Self::unavailable(format!(
-                "the API server cannot be reached: {}",
-                root_cause(&error)
-            )),
+            kube::Error::ReadEvents(_) => {
+                Self::unavailable(format!("the watch broke off: {}", root_cause(&error)))
+            }
+            _ => Self {
+                kind: ApiErrorKind::TryLater,
+                message: format!("the API server cannot be reached: {}", root_cause(&error)),
+                retry_after: None,
+            },
         }
     }
 }
@@ -151,6 +165,11 @@ mod tests {
                        "details": {"causes": [{"field": "labelSelector"}]}}),
                 ApiErrorKind::Unavailable,
             ),
+            (
+                json!({"code": 504, "reason": "Timeout", "details": {"causes": [{"reason": "ResourceVersionTooLarge"}]}}),
+                ApiErrorKind::Expired,
+            ),
+            (json!({"code": 429}), ApiErrorKind::TryLater),
             (json!({"code": 503}), ApiErrorKind::Unavailable),
         ];
         for (status, expected) in cases {

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use model::{Millis, RuleKey, Scope, Selector, TargetKey};
+use model::{Millis, Namespace, RuleKey, Scope, Selector, TargetKey};
+use policy::{ClusterResourceUnion, GrantHolder};
 
 use crate::sink::Sink;
 
@@ -30,6 +31,20 @@ pub struct RuleDeclaration {
     pub created_at: Millis,
     /// What it selects; an object that any item selects is mirrored.
     pub items: Vec<ItemDeclaration>,
+    /// The grant of a ClusterWatchRule. An item without `apiGroups` can only be checked against discovery, so
+    /// every plan checks the rule again.
+    pub cluster_grant: Option<ClusterGrant>,
+}
+
+/// The cluster-scoped types that a target may mirror.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterGrant {
+    /// The granted types.
+    pub resources: ClusterResourceUnion,
+    /// The namespace of the target.
+    pub consumer: Namespace,
+    /// The KubeProvider that grants them.
+    pub holder: GrantHolder,
 }
 
 /// One item of a rule.

@@ -27,7 +27,7 @@ mod watch;
 pub use actor::{Clock, Publishers, Source};
 pub use catalog::{KindSchema, TypeCatalogView};
 pub use connection::Connection;
-pub use declaration::{ItemDeclaration, RuleDeclaration, TargetDeclaration};
+pub use declaration::{ClusterGrant, ItemDeclaration, RuleDeclaration, TargetDeclaration};
 pub use handle::{Inbox, SourceGone, SourceHandle, channel};
 pub use metrics::Metrics;
 pub use settings::Settings;

@@ -93,6 +93,34 @@ label!(
     }
 );
 
+label!(
+    /// Why watches were planned.
+    PlanTrigger {
+        /// A target or its rules changed.
+        Declaration = "declaration",
+        /// The served types changed.
+        Discovery = "discovery",
+    }
+);
+
+const PLAN_PASSES: FamilySpec<2> = FamilySpec {
+    name: "watch_plan_passes_total",
+    labels: ["source_cluster", "trigger"],
+    meaning: "Passes that matched rules with the served types, by trigger: declaration or discovery.",
+    act: "discovery grows steadily: a CRD or APIService of the source cluster keeps changing.",
+};
+const PLAN_SECONDS: FamilySpec<1> = FamilySpec {
+    name: "watch_plan_pass_duration_seconds",
+    labels: ["source_cluster"],
+    meaning: "Seconds that one planning pass took.",
+    act: "Seconds: many targets with wildcard rules share one source cluster.",
+};
+const PLAN_DIRTY: FamilySpec<1> = FamilySpec {
+    name: "watch_plan_dirty_targets",
+    labels: ["source_cluster"],
+    meaning: "Targets whose watches are not planned yet because discovery has not answered.",
+    act: "It is not 0 for a minute: read the SourceClusterReachable condition of the targets.",
+};
 const EVENTS: FamilySpec<6> = FamilySpec {
     name: "watch_events_total",
     labels: [
@@ -215,6 +243,9 @@ pub struct Metrics {
     catalog_refresh: Family<IntCounter, 2>,
     catalog_refresh_seconds: Family<Histogram, 2>,
     catalog_generation: Family<IntGauge, 1>,
+    plan_passes: Family<IntCounter, 2>,
+    plan_seconds: Family<Histogram, 1>,
+    plan_dirty: Family<IntGauge, 1>,
 }
 
 impl Metrics {
@@ -239,6 +270,9 @@ impl Metrics {
             catalog_refresh: registrar.counter(CATALOG_REFRESH)?,
             catalog_refresh_seconds: registrar.histogram(CATALOG_REFRESH_SECONDS, SECONDS)?,
             catalog_generation: registrar.gauge(CATALOG_GENERATION)?,
+            plan_passes: registrar.counter(PLAN_PASSES)?,
+            plan_seconds: registrar.histogram(PLAN_SECONDS, SECONDS)?,
+            plan_dirty: registrar.gauge(PLAN_DIRTY)?,
         })
     }
 
@@ -287,6 +321,23 @@ impl Metrics {
             .set(i64::try_from(state.generation).unwrap_or(i64::MAX));
     }
 
+    /// Counts a planning pass.
+    pub(crate) fn planned(&self, source: &KubeProviderKey, trigger: PlanTrigger, took: Duration) {
+        let source = source.to_string();
+        self.plan_passes
+            .with([source.as_str(), trigger.as_label()])
+            .inc();
+        self.plan_seconds
+            .with([source.as_str()])
+            .observe(took.as_secs_f64());
+    }
+
+    /// Sets how many targets wait for their first plan.
+    pub(crate) fn unplanned(&self, source: &KubeProviderKey, targets: usize) {
+        let gauge = self.plan_dirty.with([source.to_string().as_str()]);
+        gauge.set(i64::try_from(targets).unwrap_or(i64::MAX));
+    }
+
     /// Drops the gauges of a source that ended.
     pub(crate) fn forget(&self, source: &KubeProviderKey) {
         let source = source.to_string();
@@ -297,6 +348,7 @@ impl Metrics {
             self.catalog_group_versions.forget([source.as_str(), state]);
         }
         self.catalog_generation.forget([source.as_str()]);
+        self.plan_dirty.forget([source.as_str()]);
     }
 }
 

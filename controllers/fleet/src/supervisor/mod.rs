@@ -2,6 +2,7 @@
 
 mod local_stores;
 mod published;
+mod sources;
 #[cfg(test)]
 mod tests;
 
@@ -61,6 +62,8 @@ pub struct Fleet {
     directory: DirectoryWriter,
     lookups: Lookups,
     branches: BTreeMap<GitBranchKey, BranchSlot>,
+    /// Every usable KubeProvider; `sources` has those that a target uses.
+    providers: BTreeMap<KubeProviderKey, SourceOrder>,
     sources: BTreeMap<KubeProviderKey, SourceSlot>,
     placements: Placements,
     actors: JoinSet<()>,
@@ -92,6 +95,7 @@ impl Fleet {
             directory,
             lookups: Lookups::default(),
             branches: BTreeMap::new(),
+            providers: BTreeMap::new(),
             sources: BTreeMap::new(),
             placements: Placements::default(),
             actors: JoinSet::new(),
@@ -133,8 +137,8 @@ impl Fleet {
                     let _gone = slot.handle.notify(BranchMessage::Refresh).await;
                 }
             }
-            Command::KeepSource(order) => self.keep_source(*order),
-            Command::DropSource(key) => self.drop_source(&key),
+            Command::KeepSource(order) => self.set_provider(*order),
+            Command::DropSource(key) => self.remove_provider(&key),
             Command::Mirror(order) => self.mirror(*order).await,
             Command::Withdraw(target) => self.withdraw(&target).await,
             Command::Resync(target, collection) => {
@@ -309,15 +313,19 @@ impl Fleet {
     }
 
     async fn mirror(&mut self, order: MirrorOrder) {
+        let source = order.source.clone();
         if let Some(before) = self.placements.set(order) {
             self.take_away(&before).await;
+            self.sync_source(&before.source);
         }
+        self.sync_source(&source);
         self.publish_targets();
     }
 
     async fn withdraw(&mut self, target: &TargetKey) {
         if let Some(before) = self.placements.remove(target) {
             self.take_away(&before).await;
+            self.sync_source(&before.source);
         }
         self.publish_targets();
     }

@@ -5,7 +5,9 @@
 //! compared (D20). A default that the document does not write out is not added, and the document's own spelling
 //! of a value is kept (D27, in `settle`). Replicas that an autoscaler set are no difference (D27a).
 
-use model::sanitize::{SERVER_OWNED_METADATA, is_aggregated_role, is_bookkeeping_annotation, is_bookkeeping_label};
+use model::sanitize::{
+    SERVER_OWNED_METADATA, is_aggregated_role, is_bookkeeping_annotation, is_bookkeeping_label,
+};
 use model::{DesiredObject, FilledField, Filler, RepoPath, WithheldField};
 use serde_json::{Map, Value};
 
@@ -35,7 +37,10 @@ pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defau
         copy(document, &mut value, &["metadata", "namespace"]);
     }
     keep_server_owned(document, &mut value);
-    if value.as_object().is_some_and(|fields| is_aggregated_role(desired.served(), fields)) {
+    if value
+        .as_object()
+        .is_some_and(|fields| is_aggregated_role(desired.served(), fields))
+    {
         copy(document, &mut value, &["rules"]);
     }
     let whole = Whole::of(&desired.served().type_id, &value);

@@ -105,7 +105,10 @@ impl Taker<'_> {
     /// Takes a field that the binding controller filled in, and keeps one that somebody else set.
     fn bound(&mut self, path: &[&str]) {
         let steps: Vec<Step<'_>> = path.iter().map(|field| Step::Field(field)).collect();
-        if owners(self.metadata, &steps).into_iter().all(is_control_plane) {
+        if owners(self.metadata, &steps)
+            .into_iter()
+            .all(is_control_plane)
+        {
             self.take(path);
         }
     }

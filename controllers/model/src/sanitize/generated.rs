@@ -10,7 +10,10 @@ use crate::resource::{ResourceId, TypeId};
 /// Returns whether [`left_out_by_wildcard`] can leave out objects of this type.
 pub fn has_generated_objects(type_id: &TypeId) -> bool {
     type_id.group.is_empty()
-        && matches!(&*type_id.resource, "serviceaccounts" | "persistentvolumeclaims")
+        && matches!(
+            &*type_id.resource,
+            "serviceaccounts" | "persistentvolumeclaims"
+        )
 }
 
 /// Returns why `resources: ["*"]` leaves out an object that a rule naming its type would mirror.
@@ -61,13 +64,21 @@ pub(super) fn is_generated_endpoints(live: &LiveObject, metadata: &Map<String, V
     }
     let is_empty = !live.value.contains_key("subsets");
     entry(metadata, "labels", "endpoints.kubernetes.io/managed-by") == Some("endpoint-controller")
-        || entry(metadata, "annotations", "endpoints.kubernetes.io/last-change-trigger-time").is_some()
+        || entry(
+            metadata,
+            "annotations",
+            "endpoints.kubernetes.io/last-change-trigger-time",
+        )
+        .is_some()
         || (is_empty && owners(metadata, &[]).into_iter().all(is_control_plane))
 }
 
 /// The API server's own slice, `default/kubernetes`, has no `managed-by` label.
 pub(super) fn is_generated_slice(id: &ResourceId, metadata: &Map<String, Value>) -> bool {
-    let in_default = id.namespace.as_ref().is_some_and(|namespace| namespace.as_str() == "default");
+    let in_default = id
+        .namespace
+        .as_ref()
+        .is_some_and(|namespace| namespace.as_str() == "default");
     (in_default && id.name.as_str() == "kubernetes")
         || matches!(
             entry(metadata, "labels", "endpointslice.kubernetes.io/managed-by"),

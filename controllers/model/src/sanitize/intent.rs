@@ -57,7 +57,9 @@ fn generated(
             Some("release record of Helm")
         }
         ("", "configmaps" | "endpoints") if leader => Some("leader-election record"),
-        ("", "endpoints") if is_generated_endpoints(live, metadata) => Some("endpoints of a Service"),
+        ("", "endpoints") if is_generated_endpoints(live, metadata) => {
+            Some("endpoints of a Service")
+        }
         ("discovery.k8s.io", "endpointslices") if is_generated_slice(id, metadata) => {
             Some("endpoints of a Service")
         }

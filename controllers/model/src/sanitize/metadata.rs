@@ -19,10 +19,7 @@ pub const SERVER_OWNED_METADATA: &[&str] = &[
 ];
 
 /// Labels that controllers keep their books in, by prefix.
-const LABEL_PREFIXES: &[&str] = &[
-    "kro.run/",
-    "applyset.kubernetes.io/",
-];
+const LABEL_PREFIXES: &[&str] = &["kro.run/", "applyset.kubernetes.io/"];
 /// Labels that controllers keep their books in, by key.
 const LABEL_KEYS: &[&str] = &[
     // Flux's other labels, such as `prune: disabled`, are set by people.

@@ -403,7 +403,13 @@ fn rv_7_an_object_that_is_nested_too_deeply_to_be_read_again_is_left_out_by_name
 }
 
 /// An object `n/default` with these further metadata and top-level fields.
-fn with_fields(group: &str, resource: &str, kind: &str, mut metadata: Value, mut fields: Value) -> LiveObject {
+fn with_fields(
+    group: &str,
+    resource: &str,
+    kind: &str,
+    mut metadata: Value,
+    mut fields: Value,
+) -> LiveObject {
     metadata["name"] = json!("default");
     metadata["namespace"] = json!("n");
     fields["metadata"] = metadata;
@@ -417,7 +423,8 @@ fn managed_by(manager: &str, fields: Value) -> Value {
 #[test]
 fn labels_that_steer_a_tool_stay_and_its_bookkeeping_goes() {
     let labels = json!({"kustomize.toolkit.fluxcd.io/prune": "disabled", "app.kubernetes.io/managed-by": "Helm"});
-    let annotations = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "n"});
+    let annotations =
+        json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "n"});
     let mut metadata = json!({"labels": labels, "annotations": annotations});
     metadata["labels"]["kustomize.toolkit.fluxcd.io/name"] = json!("apps");
     metadata["labels"]["argocd.argoproj.io/instance"] = json!("apps");
@@ -429,9 +436,19 @@ fn labels_that_steer_a_tool_stay_and_its_bookkeeping_goes() {
 
 #[test]
 fn the_autoscaler_of_k3s_is_a_controller() {
-    let metadata = json!({"managedFields": [managed("k3s", "scale", json!({"f:spec": {"f:replicas": {}}}))]});
-    let scaled = with_fields("apps", "deployments", "Deployment", metadata, json!({"spec": {"replicas": 5}}));
-    assert_eq!(filled(&scaled), ["spec.replicas by Autoscaler { manager: \"k3s\" }"]);
+    let metadata =
+        json!({"managedFields": [managed("k3s", "scale", json!({"f:spec": {"f:replicas": {}}}))]});
+    let scaled = with_fields(
+        "apps",
+        "deployments",
+        "Deployment",
+        metadata,
+        json!({"spec": {"replicas": 5}}),
+    );
+    assert_eq!(
+        filled(&scaled),
+        ["spec.replicas by Autoscaler { manager: \"k3s\" }"]
+    );
 }
 
 #[test]
@@ -445,7 +462,10 @@ fn binding_a_reserved_volume_adds_nothing_to_its_claim_reference() {
         "apiVersion": "v1", "kind": "PersistentVolumeClaim", "name": "c", "namespace": "n", "uid": "u",
     }}});
     let volume = with_fields("", "persistentvolumes", "PersistentVolume", metadata, spec);
-    assert_eq!(value(&volume)["spec"]["claimRef"], json!({"name": "c", "namespace": "n"}));
+    assert_eq!(
+        value(&volume)["spec"]["claimRef"],
+        json!({"name": "c", "namespace": "n"})
+    );
 }
 
 #[test]
@@ -466,26 +486,53 @@ fn only_hand_written_endpoints_are_mirrored() {
     }
     for (manager, mirrored) in [("staff", true), ("endpointslice-controller.k8s.io", false)] {
         let metadata = json!({"labels": {"endpointslice.kubernetes.io/managed-by": manager}});
-        let slice = with_fields("discovery.k8s.io", "endpointslices", "EndpointSlice", metadata, json!({}));
+        let slice = with_fields(
+            "discovery.k8s.io",
+            "endpointslices",
+            "EndpointSlice",
+            metadata,
+            json!({}),
+        );
         assert_eq!(sanitize(&slice).is_ok(), mirrored, "{manager}");
     }
 }
 
 #[test]
 fn a_wildcard_leaves_out_an_untouched_default_account_and_claims_of_stateful_sets() {
-    let account = |metadata, fields| with_fields("", "serviceaccounts", "ServiceAccount", metadata, fields);
+    let account =
+        |metadata, fields| with_fields("", "serviceaccounts", "ServiceAccount", metadata, fields);
     let claim = |manager| {
         let metadata = managed_by(manager, json!({"f:spec": {"f:accessModes": {}}}));
-        with_fields("", "persistentvolumeclaims", "PersistentVolumeClaim", metadata, json!({}))
+        with_fields(
+            "",
+            "persistentvolumeclaims",
+            "PersistentVolumeClaim",
+            metadata,
+            json!({}),
+        )
     };
     for (object, left_out) in [
         (account(json!({}), json!({})), true),
-        (account(json!({"annotations": {"a": "b"}}), json!({})), false),
-        (account(json!({}), json!({"imagePullSecrets": [{"name": "a"}]})), false),
+        (
+            account(json!({"annotations": {"a": "b"}}), json!({})),
+            false,
+        ),
+        (
+            account(json!({}), json!({"imagePullSecrets": [{"name": "a"}]})),
+            false,
+        ),
         (claim("kube-controller-manager"), true),
         (claim("kubectl"), false),
     ] {
-        assert_eq!(left_out_by_wildcard(&object).is_some(), left_out, "{:?}", object.value);
-        assert!(sanitize(&object).is_ok(), "a rule that names the type mirrors it");
+        assert_eq!(
+            left_out_by_wildcard(&object).is_some(),
+            left_out,
+            "{:?}",
+            object.value
+        );
+        assert!(
+            sanitize(&object).is_ok(),
+            "a rule that names the type mirrors it"
+        );
     }
 }

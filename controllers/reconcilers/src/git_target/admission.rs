@@ -61,10 +61,8 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     let rules = observed
         .rules
         .iter()
-        .filter(|rule| !is_leaving(rule.as_ref()));
-    let rules = rules.filter_map(|rule| {
-        selection::declaration(&NamespacedName::of(rule.as_ref())?, rule, &access).ok()
-    });
+        .filter(|rule| rule.metadata().deletion_timestamp.is_none());
+    let rules = rules.filter_map(|rule| selection::declaration(rule, &access).ok());
     let rules: Vec<RuleDeclaration> = rules.collect();
     if config.serialize_namespace == Some(false) {
         config.source_namespaces = namespaces(&rules);
@@ -124,7 +122,7 @@ fn admit(target: &Candidate) -> Result<Admitted<'_>, TargetProblem> {
             access: SourceAccess {
                 consumer: target.consumer.clone(),
                 holder,
-                namespaces: scope.namespaces,
+                scope,
             },
         }),
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use board::{BranchView, SourceView};
-use crds::{GitBranch, GitTarget, KubeProvider, WatchRule};
+use crds::{GitBranch, GitTarget, KubeProvider};
 use fleet::MirrorOrder;
 use model::{Collection, GitBranchKey, KubeProviderKey, Millis, Sensitivity, TargetKey};
 use policy::Consumer;
@@ -14,6 +14,7 @@ use super::encryption::Prepared;
 use crate::context::{Context, fresh_request, git_branch_of, kube_provider_of};
 use crate::convert::grants;
 use crate::place::NamespacedName;
+use crate::watch_rule::Rule;
 
 /// Everything that the decision needs.
 pub(super) struct Observed {
@@ -23,7 +24,7 @@ pub(super) struct Observed {
     pub(super) siblings: Vec<Candidate>,
     /// Every KubeProvider: any of them may carry the audit route of this target's.
     pub(super) providers: Vec<Arc<KubeProvider>>,
-    pub(super) rules: Vec<Arc<WatchRule>>,
+    pub(super) rules: Vec<Rule>,
     /// For whom sensitive objects are encrypted.
     pub(super) encryption: Prepared,
     /// The types that hold secrets.

@@ -145,7 +145,7 @@ fn new() -> Observed {
         key: key(),
         siblings: vec![subject.clone()],
         providers: vec![provider("All")],
-        rules: vec![rule()],
+        rules: vec![rule().into()],
         encryption: Prepared::off(),
         sensitivity: Sensitivity::default(),
         branch_view: None,
@@ -639,7 +639,11 @@ fn b077_where_documents_carry_no_namespace_the_branch_writer_is_told_of_all_that
             let name = format!("team-a/{namespace}");
             Arc::new(object("WatchRule", &name, spec, json!({})))
         };
-        observed.rules = namespaces.iter().map(rule).collect();
+        observed.rules = namespaces
+            .iter()
+            .map(rule)
+            .map(|rule: Arc<WatchRule>| rule.into())
+            .collect();
         let Mirror::Start(order) = decision(&observed).mirror else {
             panic!("other rules are another order");
         };

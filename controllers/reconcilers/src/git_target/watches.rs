@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use crds::{GitBranch, GitTarget, KubeProvider, WatchRule};
+use crds::{GitBranch, GitTarget, KubeProvider};
 
-use crate::context::{Stores, git_branch_of, git_target_of, places};
+use crate::context::{Stores, git_branch_of, places};
 use crate::convert::conditions;
 use crate::follow::Change;
 use crate::place::NamespacedName;
@@ -73,17 +73,6 @@ pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
         }
     }
     all.into_iter().collect()
-}
-
-/// A reference may change, so the target that lost the rule is woken too.
-pub(crate) fn on_watch_rule(change: &Change<WatchRule>) -> Vec<NamespacedName> {
-    if !owner_changed(change) {
-        return Vec::new();
-    }
-    let versions = change.before.iter().chain(&change.after);
-    let targets: BTreeSet<NamespacedName> =
-        versions.filter_map(|rule| git_target_of(rule)).collect();
-    targets.into_iter().collect()
 }
 
 /// What a target repeats of a condition.

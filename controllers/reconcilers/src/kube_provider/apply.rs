@@ -11,6 +11,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::Next;
 use crate::kube_access;
+use crate::rate_limit::RateLimit;
 use crate::status::{self, Outcome};
 
 /// Makes the client of a connection that the fleet does not have yet, so that a kubeconfig that makes none is
@@ -23,7 +24,7 @@ pub(super) async fn prepare_client(observed: &mut Observed, memory: &Memory) {
     if known {
         return;
     }
-    match kube_access::client(config.as_ref().clone()).await {
+    match kube_access::client(config.as_ref().clone(), RateLimit::of(&observed.object)).await {
         Ok(made) => *client = Some(made),
         Err(problem) => {
             observed.connection = Connection::Unusable(KubeConfigError::Invalid(problem));
@@ -63,12 +64,12 @@ pub(super) async fn apply(
 }
 
 async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Result<(), Failure> {
-    let client = match &observed.connection {
-        Connection::InCluster { .. } => context.client.clone(),
+    let connection = match &observed.connection {
+        Connection::InCluster { .. } => source::Connection::of_own_cluster(context.client.clone()),
         Connection::KubeConfig {
             client: Some(client),
             ..
-        } => client.clone(),
+        } => source::Connection::new(client.clone()),
         Connection::KubeConfig { client: None, .. } | Connection::Unusable(_) => return Ok(()),
     };
     let Some(stamp) = observed.connection.stamp() else {
@@ -77,7 +78,7 @@ async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Re
     let order = SourceOrder {
         key: observed.key.clone(),
         stamp: stamp.to_owned(),
-        connection: source::Connection::new(client),
+        connection,
     };
     context.fleet.keep_source(order).await?;
     memory.stamp = Some(stamp.to_owned());

@@ -11,6 +11,9 @@ use super::route;
 use crate::convert::conditions;
 use crate::settings::Settings;
 
+/// Secrets are not watched, so a kubeconfig is re-read this often: a rotation is seen within 30 seconds.
+const KUBECONFIG_POLL_INTERVAL: Duration = Duration::from_secs(25);
+
 /// What follows.
 #[derive(Debug, PartialEq)]
 pub(super) struct Decision {
@@ -40,6 +43,9 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         status,
         usable: summary == Summary::Ready,
         next: match summary {
+            Summary::Ready if observed.object.spec.secret_ref.is_some() => {
+                settings.steady.min(KUBECONFIG_POLL_INTERVAL)
+            }
             Summary::Ready => settings.steady,
             Summary::Reconciling | Summary::Stalled => settings.converging,
         },

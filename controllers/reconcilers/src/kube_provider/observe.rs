@@ -12,6 +12,7 @@ use super::kubeconfig::{self, KubeConfigError};
 use crate::context::{Context, fresh_request};
 use crate::failure::Failure;
 use crate::place::NamespacedName;
+use crate::rate_limit::RateLimit;
 
 /// Everything that the decision needs.
 pub(super) struct Observed {
@@ -92,7 +93,8 @@ async fn connection(
         Err(fault) => Connection::Unusable(fault),
         Ok(config) => Connection::KubeConfig {
             stamp: format!(
-                "{own} {}/{}",
+                "{own} {:?} {}/{}",
+                RateLimit::of(object),
                 secret.uid().unwrap_or_default(),
                 secret.resource_version().unwrap_or_default()
             ),

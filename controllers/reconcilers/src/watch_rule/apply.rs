@@ -1,7 +1,12 @@
-//! Writes the status of a WatchRule.
+//! Writes the status of a rule.
 
-use kube::Api;
+use std::fmt::Debug;
 
+use crds::watch_rule::WatchRuleStatus;
+use kube::{Api, Resource, ResourceExt};
+use serde::de::DeserializeOwned;
+
+use super::Rule;
 use super::decide::Decision;
 use super::observe::Observed;
 use crate::context::Context;
@@ -14,10 +19,30 @@ pub(super) async fn apply(
     observed: &Observed,
     decision: Decision,
 ) -> Result<Next, Failure> {
-    let object = observed.object.as_ref();
-    let before = object.status.clone().unwrap_or_default();
-    let api: Api<crds::WatchRule> = context.api(&observed.place);
-    match status::write(&api, object, &before, &decision.status).await? {
+    let before = observed.object.status().cloned().unwrap_or_default();
+    let client = context.client.clone();
+    match &observed.object {
+        Rule::Namespaced(rule) => {
+            let api = Api::namespaced(client, &rule.namespace().unwrap_or_default());
+            write(context, &api, rule.as_ref(), &before, decision).await
+        }
+        Rule::Cluster(rule) => {
+            write(context, &Api::all(client), rule.as_ref(), &before, decision).await
+        }
+    }
+}
+
+async fn write<K>(
+    context: &Context,
+    api: &Api<K>,
+    object: &K,
+    before: &WatchRuleStatus,
+    decision: Decision,
+) -> Result<Next, Failure>
+where
+    K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug,
+{
+    match status::write(api, object, before, &decision.status).await? {
         Outcome::Written => {
             context.event_recorder.ready_changed(
                 object,

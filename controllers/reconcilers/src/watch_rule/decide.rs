@@ -1,4 +1,4 @@
-//! Which conditions a WatchRule has. Pure.
+//! Which conditions a rule has. Pure.
 
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use model::Collection;
 use policy::grants::admit_source;
 use policy::{Admission, ConditionSet, ConditionStatus, Summary, Verdict};
 
+use super::Rule;
 use super::observe::Observed;
 use super::selection::{self, RuleRefusal, SourceAccess};
 use crate::convert::{conditions, grants};
@@ -25,8 +26,8 @@ pub(super) struct Decision {
 }
 
 pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
-    let before = observed.object.status.clone().unwrap_or_default();
-    let generation = observed.object.metadata.generation;
+    let before = observed.object.status().cloned().unwrap_or_default();
+    let generation = observed.object.metadata().generation;
     let streams = streams(observed);
     let set = evaluate(observed, &streams);
     let summary = set.summary();
@@ -51,9 +52,9 @@ type Streams<'a> = Vec<(&'a Collection, Option<&'a StreamView>)>;
 fn evaluate(observed: &Observed, streams: &Option<Streams<'_>>) -> ConditionSet {
     let mut set = ConditionSet::new("everything that the rule selects is mirrored");
     let Some(target) = &observed.target else {
-        let name = &observed.object.spec.git_target_ref.name;
+        let (namespace, name) = observed.object.target_ref();
         let message = format!(
-            "GitTarget {name} does not exist in this namespace; create it, and this rule goes on by itself"
+            "GitTarget {name} does not exist in namespace {namespace}; create it, and this rule goes on by itself"
         );
         set.contribute(
             Verdict::Stalled,
@@ -62,8 +63,15 @@ fn evaluate(observed: &Observed, streams: &Option<Streams<'_>>) -> ConditionSet 
         );
         return set;
     };
-    let valid = selection::check(&observed.place, &observed.object);
-    authorized(observed, valid.is_ok(), &mut set);
+    let mut valid = selection::check(&observed.object);
+    match observed.object {
+        Rule::Namespaced(_) => authorized(observed, valid.is_ok(), &mut set),
+        // It has no condition for its grant: a refusal shows in `ResourcesResolved`.
+        Rule::Cluster(_) => match access(observed) {
+            Ok(access) => valid = selection::declaration(&observed.object, &access).map(drop),
+            Err((verdict, reason, message)) => set.contribute(verdict, reason, message),
+        },
+    }
     let published = target
         .status
         .as_ref()
@@ -114,7 +122,7 @@ fn authorized(observed: &Observed, valid: bool, set: &mut ConditionSet) {
             message,
         );
     }
-    match selection::declaration(&observed.place, &observed.object, &access) {
+    match selection::declaration(&observed.object, &access) {
         Ok(_) => {
             let message = format!(
                 "{} lets the rule watch every namespace that it names",
@@ -149,7 +157,7 @@ fn access(observed: &Observed) -> Result<SourceAccess, (Verdict, &'static str, S
     match admit_source(consumer, &holder, &list) {
         Admission::Admitted(scope) => Ok(SourceAccess {
             consumer: consumer.clone(),
-            namespaces: scope.namespaces,
+            scope,
             holder,
         }),
         Admission::Refused(refusal) => Err((
@@ -174,6 +182,14 @@ fn resolved(observed: &Observed, invalid: Option<RuleRefusal>, set: &mut Conditi
             let message = "the types of the source cluster are not matched with the rule yet";
             set.gate(type_, Verdict::Unknown, Reason::Checking.as_str(), message);
         }
+        Some(RuleResolution::NotAllowed { message }) => {
+            set.gate(
+                type_,
+                Verdict::Stalled,
+                Reason::ClusterResourceNotAllowed.as_str(),
+                message.as_str(),
+            );
+        }
         Some(RuleResolution::Overlaps { message }) => {
             set.gate(
                 type_,
@@ -189,7 +205,7 @@ fn resolved(observed: &Observed, invalid: Option<RuleRefusal>, set: &mut Conditi
             let message = format!("watching {} resource type(s)", collections.len());
             set.gate(type_, Verdict::Met, Reason::Resolved.as_str(), message);
         }
-        // A name that selects nothing may be a type that is installed later, so it holds nothing back.
+        // The other entries keep mirroring, and a type that is installed later resolves this one.
         Some(RuleResolution::Resolved {
             collections,
             unresolved,
@@ -199,9 +215,9 @@ fn resolved(observed: &Observed, invalid: Option<RuleRefusal>, set: &mut Conditi
                 collections.len(),
                 unresolved.join("; ")
             );
-            set.note(
+            set.gate(
                 type_,
-                ConditionStatus::False,
+                Verdict::Stalled,
                 Reason::UnresolvedResources.as_str(),
                 message,
             );
@@ -213,7 +229,7 @@ fn resolved(observed: &Observed, invalid: Option<RuleRefusal>, set: &mut Conditi
 fn streams(observed: &Observed) -> Option<Streams<'_>> {
     let streams = observed.streams.as_ref()?;
     match streams.rules.get(&observed.key)? {
-        RuleResolution::Overlaps { .. } => None,
+        RuleResolution::Overlaps { .. } | RuleResolution::NotAllowed { .. } => None,
         RuleResolution::Resolved { collections, .. } => {
             let with_view = |collection| (collection, streams.streams.get(collection));
             Some(collections.iter().map(with_view).collect())

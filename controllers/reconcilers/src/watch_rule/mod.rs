@@ -1,11 +1,12 @@
-//! WatchRule: may it watch what it names, and do its watches run?
+//! WatchRule and ClusterWatchRule: may a rule watch what it names, and do its watches run?
 //!
-//! A WatchRule asks nothing of the fleet. Its GitTarget does that for all of its rules at once, with the same
+//! A rule asks nothing of the fleet. Its GitTarget does that for all of its rules at once, with the same
 //! [`selection`], so what a rule reports and what is watched cannot differ.
 
 mod apply;
 mod decide;
 mod observe;
+mod rule;
 pub(crate) mod selection;
 #[cfg(test)]
 mod tests;
@@ -13,6 +14,10 @@ pub(crate) mod watches;
 
 use std::sync::Arc;
 
+use kube::runtime::reflector::ObjectRef;
+use model::{ObjectName, RuleKey};
+
+pub(crate) use self::rule::Rule;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
@@ -29,8 +34,32 @@ impl Kind for WatchRules {
         let Some(object) = place.find(&self.0.stores.watch_rules) else {
             return Ok(Next::Forget);
         };
-        let observed = observe::observe(&self.0, place, object);
-        let decision = decide::decide(&observed, &self.0.settings);
-        apply::apply(&self.0, &observed, decision).await
+        reconcile_rule(&self.0, RuleKey::from(place), Rule::from(object)).await
     }
+}
+
+/// Reconciles ClusterWatchRules.
+pub(crate) struct ClusterWatchRules(pub(crate) Arc<Context>);
+
+impl Kind<ObjectName> for ClusterWatchRules {
+    const NAME: &'static str = "ClusterWatchRule";
+    type Memory = ();
+
+    async fn reconcile(&self, name: &ObjectName, (): &mut ()) -> Result<Next, Failure> {
+        let Some(object) = self
+            .0
+            .stores
+            .cluster_watch_rules
+            .get(&ObjectRef::new(name.as_str()))
+        else {
+            return Ok(Next::Forget);
+        };
+        reconcile_rule(&self.0, RuleKey::cluster(name.clone()), Rule::from(object)).await
+    }
+}
+
+async fn reconcile_rule(context: &Context, key: RuleKey, rule: Rule) -> Result<Next, Failure> {
+    let observed = observe::observe(context, key, rule);
+    let decision = decide::decide(&observed, &context.settings);
+    apply::apply(context, &observed, decision).await
 }

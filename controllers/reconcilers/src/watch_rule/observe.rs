@@ -1,21 +1,21 @@
-//! Reads the WatchRule, its GitTarget, the grants of the KubeProvider and the streams of the source.
+//! Reads the rule, its GitTarget, the grants of the KubeProvider and the streams of the source.
 
 use std::sync::Arc;
 
 use board::TargetStreams;
-use crds::{GitTarget, KubeProvider, WatchRule};
+use crds::{GitTarget, KubeProvider};
 use model::{KubeProviderKey, Millis, RuleKey, TargetKey};
 use policy::Consumer;
 
-use crate::context::{Context, fresh_request, git_target_of, kube_provider_of};
+use super::Rule;
+use crate::context::{Context, fresh_request, kube_provider_of};
 use crate::convert::grants;
 use crate::place::NamespacedName;
 
 /// Everything that the decision needs.
 pub(super) struct Observed {
-    pub(super) place: NamespacedName,
     pub(super) key: RuleKey,
-    pub(super) object: Arc<WatchRule>,
+    pub(super) object: Rule,
     pub(super) target: Option<Arc<GitTarget>>,
     pub(super) provider_place: Option<NamespacedName>,
     pub(super) provider: Option<Arc<KubeProvider>>,
@@ -27,13 +27,9 @@ pub(super) struct Observed {
     pub(super) now: Millis,
 }
 
-pub(super) fn observe(
-    context: &Context,
-    place: &NamespacedName,
-    object: Arc<WatchRule>,
-) -> Observed {
+pub(super) fn observe(context: &Context, key: RuleKey, object: Rule) -> Observed {
     let stores = &context.stores;
-    let target_place = git_target_of(&object);
+    let target_place = object.target();
     let target = target_place
         .as_ref()
         .and_then(|place| place.find(&stores.git_targets));
@@ -59,13 +55,14 @@ pub(super) fn observe(
                 .cloned()
         });
     let handled = object
-        .status
-        .as_ref()
+        .status()
         .and_then(|status| status.last_handled_reconcile_at.as_deref());
     Observed {
-        request: fresh_request(object.as_ref(), handled),
-        key: RuleKey::from(place),
-        place: place.clone(),
+        request: match &object {
+            Rule::Namespaced(rule) => fresh_request(rule.as_ref(), handled),
+            Rule::Cluster(rule) => fresh_request(rule.as_ref(), handled),
+        },
+        key,
         object,
         target,
         provider_place,

@@ -76,9 +76,8 @@ fn resolved(resources: &[&str], unresolved: &[&str]) -> RuleResolution {
 /// A rule over ConfigMaps of its own namespace whose watch runs.
 fn running() -> Observed {
     Observed {
-        place: place("team-a/all"),
         key: RuleKey::from(&place("team-a/all")),
-        object: Arc::new(rule(json!([{"resources": ["configmaps"]}]))),
+        object: Arc::new(rule(json!([{"resources": ["configmaps"]}]))).into(),
         target: Some(Arc::new(target(ready("True", "Succeeded")))),
         provider_place: Some(place("platform/production")),
         provider: Some(Arc::new(provider(&["{consumer.namespace}"]))),
@@ -150,7 +149,7 @@ fn each_axis_can_fail_on_its_own() {
         ..running()
     };
     let of_rules = |rules| Observed {
-        object: Arc::new(rule(rules)),
+        object: Arc::new(rule(rules)).into(),
         ..running()
     };
     let overlap = RuleResolution::Overlaps {
@@ -227,7 +226,7 @@ fn each_axis_can_fail_on_its_own() {
                 resolved(&[], &["widgets is not served by the cluster"]),
                 &[],
             ),
-            "True Succeeded",
+            "False UnresolvedResources",
             "ResourcesResolved=False UnresolvedResources",
         ),
     ] {

@@ -1,21 +1,46 @@
-//! A WatchRule is woken by itself, its GitTarget, the grants of the KubeProvider, the labels of its
+//! A rule is woken by itself, its GitTarget, the grants of the KubeProvider, the labels of its GitTarget's
 //! namespace, and its streams.
 
-use crds::{GitTarget, KubeProvider, WatchRule};
+use std::sync::Arc;
 
+use crds::{GitTarget, KubeProvider};
+use kube::Resource;
+
+use super::Rule;
 use crate::context::{Stores, places};
 use crate::convert::conditions;
 use crate::follow::Change;
 use crate::place::NamespacedName;
-use crate::routes::owner_changed;
+use crate::routes::{Wake, owner_changed};
 
-pub(crate) fn on_self(change: &Change<WatchRule>) -> Option<NamespacedName> {
-    let object = change.object().filter(|_| owner_changed(change))?;
-    NamespacedName::of(object.as_ref())
+/// Wakes the rule and its GitTarget. The reference may change, so the target that lost the rule is woken too.
+pub(crate) fn on_self<K: Resource>(change: &Change<K>) -> Vec<Wake>
+where
+    Rule: From<Arc<K>>,
+{
+    if !owner_changed(change) {
+        return Vec::new();
+    }
+    let versions = change.before.iter().chain(&change.after);
+    let versions: Vec<Rule> = versions.cloned().map(Rule::from).collect();
+    let mut all = wakes(&versions);
+    all.extend(
+        versions
+            .iter()
+            .filter_map(Rule::target)
+            .map(Wake::GitTarget),
+    );
+    all.dedup();
+    all
+}
+
+fn wakes(rules: &[Rule]) -> Vec<Wake> {
+    let keys = rules.iter().filter_map(Rule::key);
+    keys.map(|key| Wake::rule(&key)).collect()
 }
 
 /// What its `Ready` says counts, since the rules repeat it.
-pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<NamespacedName> {
+pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Wake> {
     let ready = change.differs(|target| {
         let conditions = target
             .status
@@ -34,15 +59,12 @@ pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<
         .object()
         .and_then(|target| NamespacedName::of(target.as_ref()));
     match place {
-        Some(place) if ready || owner_changed(change) => places(stores.rules_of(&place)),
+        Some(place) if ready || owner_changed(change) => wakes(&stores.rules_of(&place)),
         _ => Vec::new(),
     }
 }
 
-pub(crate) fn on_kube_provider(
-    change: &Change<KubeProvider>,
-    stores: &Stores,
-) -> Vec<NamespacedName> {
+pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> Vec<Wake> {
     let Some(place) = change
         .object()
         .and_then(|provider| NamespacedName::of(provider.as_ref()))
@@ -53,16 +75,9 @@ pub(crate) fn on_kube_provider(
         return Vec::new();
     }
     let targets = places(stores.targets_through(&place));
-    targets
-        .iter()
-        .flat_map(|target| places(stores.rules_of(target)))
-        .collect()
+    wakes(&stores.rules_where(|target| targets.contains(target)))
 }
 
-pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
-    places(
-        stores
-            .watch_rules
-            .state_filter(|rule| rule.metadata.namespace.as_deref() == Some(name)),
-    )
+pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<Wake> {
+    wakes(&stores.rules_where(|target| target.namespace.as_str() == name))
 }

@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use board::Publisher;
+use futures::StreamExt;
+use futures::stream::BoxStream;
 use kube::Client;
 use model::{KubeProviderKey, Now, ServedType};
 use tokio::sync::Notify;
@@ -21,10 +23,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::api_error::ApiError;
 use crate::catalog::schemas::{self, Schemas};
-use crate::catalog::{Scan, TypeCatalogView, discovery};
+use crate::catalog::{Scan, TypeCatalogView, discovery, informers};
 use crate::connection::Connection;
 use crate::handle::{Command, Inbox};
-use crate::metrics::{Metrics, RefreshOutcome};
+use crate::metrics::{Metrics, PlanTrigger, RefreshOutcome};
 use crate::settings::Settings;
 use crate::sink::Sink;
 use crate::watch::author::AuthorResolver;
@@ -32,6 +34,11 @@ use crate::watch::connection::KubeCollection;
 use crate::watch::progress::Progress;
 use crate::watch::run::{CollectionWatch, WatchEnd};
 use state::{State, Stream, StreamKey};
+
+/// How long discovery waits after a CRD or APIService changed, so that a batch of them costs one round.
+const API_CHANGE_DEBOUNCE: Duration = Duration::from_millis(300);
+/// The API server updates discovery asynchronously, so such a round is repeated once after this long.
+const API_CHANGE_RECHECK: Duration = Duration::from_secs(3);
 
 /// Tells the time.
 pub type Clock = Arc<dyn Fn() -> Now + Send + Sync>;
@@ -73,6 +80,7 @@ impl Source {
 enum Event {
     Command(Command),
     RefreshDue,
+    ApiChanged,
     Finished(Id, Finished),
     Failed(JoinError),
     StreamsChanged,
@@ -100,6 +108,8 @@ struct Actor {
     discovering: bool,
     schemas: Arc<Schemas>,
     refresh_at: Instant,
+    api_changes: BoxStream<'static, ()>,
+    api_changed: bool,
     streams_changed: Arc<Notify>,
     cancel: CancellationToken,
 }
@@ -109,6 +119,8 @@ impl Actor {
         let settings = Arc::new(source.settings);
         Self {
             key: source.key,
+            api_changes: informers::api_changes(&source.connection),
+            api_changed: false,
             client: source.connection.0,
             state: State::new(&settings),
             settings,
@@ -130,6 +142,11 @@ impl Actor {
             match self.next(&mut inbox).await {
                 Event::Command(command) => self.command(command),
                 Event::RefreshDue => self.start_discovery(),
+                Event::ApiChanged => {
+                    self.api_changed = true;
+                    self.refresh_at = self.refresh_at.min(Instant::now() + API_CHANGE_DEBOUNCE);
+                    continue;
+                }
                 Event::Finished(id, finished) => self.finished(id, finished),
                 Event::Failed(error) => self.failed(&error),
                 Event::StreamsChanged => {}
@@ -152,14 +169,20 @@ impl Actor {
             command = inbox.0.recv() => command.map_or(Event::ShutDown, Event::Command),
             () = tokio::time::sleep_until(self.refresh_at), if !self.discovering => Event::RefreshDue,
             () = self.streams_changed.notified() => Event::StreamsChanged,
+            Some(()) = self.api_changes.next() => Event::ApiChanged,
         }
     }
 
     fn command(&mut self, command: Command) {
         match command {
             Command::Declare(declaration) => {
+                let started = Instant::now();
                 if self.state.declare(declaration) {
                     self.refresh_at = Instant::now();
+                }
+                if self.state.catalog().is_some() {
+                    self.metrics
+                        .planned(&self.key, PlanTrigger::Declaration, started.elapsed());
                 }
             }
             Command::Withdraw(target) => self.state.withdraw(&target),
@@ -172,6 +195,9 @@ impl Actor {
         self.discovering = true;
         // Asked for again meanwhile, it runs again as soon as this round is over.
         self.refresh_at = Instant::now() + self.settings.refresh_interval;
+        if std::mem::take(&mut self.api_changed) {
+            self.refresh_at = self.refresh_at.min(Instant::now() + API_CHANGE_RECHECK);
+        }
         let client = self.client.clone();
         let limit = self.settings.answer_limit;
         let known = Arc::clone(&self.schemas);
@@ -226,7 +252,13 @@ impl Actor {
             Ok((scan, schemas)) => {
                 let other_schemas = *self.schemas != schemas;
                 self.schemas = Arc::new(schemas);
-                if self.state.absorb(scan, (self.clock)().monotonic) || other_schemas {
+                let started = Instant::now();
+                let other_types = self.state.absorb(scan, (self.clock)().monotonic);
+                if other_types {
+                    self.metrics
+                        .planned(&self.key, PlanTrigger::Discovery, started.elapsed());
+                }
+                if other_types || other_schemas {
                     self.publish_catalog();
                     RefreshOutcome::Changed
                 } else {
@@ -280,7 +312,9 @@ impl Actor {
 
     fn start(&mut self, key: StreamKey, served: ServedType, sink: Arc<dyn Sink>) {
         let progress = Progress::new(Arc::clone(&self.streams_changed));
+        let wildcard_only = self.state.is_wildcard_only(&key);
         let stream = Stream {
+            wildcard_only,
             served: served.clone(),
             sink: Arc::clone(&sink),
             view: progress.reader(),
@@ -299,6 +333,7 @@ impl Actor {
             ),
             metrics: self.metrics.watch(&key.target, &served),
             served: Arc::new(served),
+            wildcard_only,
             sink,
             author: AuthorResolver::default(),
             settings: Arc::clone(&self.settings),
@@ -318,6 +353,12 @@ impl Actor {
 
     fn publish(&self) {
         self.publishers.view.set(published::view(&self.state));
+        let unplanned = self
+            .state
+            .targets
+            .values()
+            .filter(|target| target.plan.is_none());
+        self.metrics.unplanned(&self.key, unplanned.count());
     }
 
     fn publish_catalog(&self) {

@@ -28,6 +28,7 @@ pub(super) struct StreamKey {
 /// A watch that runs, or that was told to stop and has not yet.
 pub(super) struct Stream {
     pub(super) served: ServedType,
+    pub(super) wildcard_only: bool,
     pub(super) sink: Arc<dyn Sink>,
     pub(super) view: watch::Receiver<StreamView>,
     pub(super) resync: Arc<Notify>,
@@ -223,7 +224,7 @@ impl State {
                 target.is_some_and(|target| Arc::ptr_eq(&target.declaration.sink, &stream.sink));
             if stream.stopping {
                 stopping.insert(collection);
-            } else if directed {
+            } else if directed && stream.wildcard_only == self.is_wildcard_only(stream_key) {
                 running.insert(collection, stream.served.clone());
             } else {
                 misdirected.insert(collection);
@@ -233,6 +234,15 @@ impl State {
         let mut diff = wanted(target).diff(&running, &stopping);
         diff.stop.extend(misdirected);
         diff
+    }
+
+    /// Returns whether the plan selects the collection by wildcard only. A watch restarts when this changes.
+    pub(super) fn is_wildcard_only(&self, key: &StreamKey) -> bool {
+        let plan = self
+            .targets
+            .get(&key.target)
+            .and_then(|target| target.plan.as_ref());
+        plan.is_some_and(|plan| plan.wildcard_only.contains(&key.collection))
     }
 
     pub(super) fn sink(&self, target: &TargetKey) -> Option<Arc<dyn Sink>> {
@@ -315,6 +325,6 @@ fn wanted(target: Option<&Target>) -> WatchPlan {
 fn has_unresolved(plan: &WatchPlan) -> bool {
     plan.rules.values().any(|rule| match rule {
         RuleResolution::Resolved { unresolved, .. } => !unresolved.is_empty(),
-        RuleResolution::Overlaps { .. } => false,
+        RuleResolution::Overlaps { .. } | RuleResolution::NotAllowed { .. } => false,
     })
 }

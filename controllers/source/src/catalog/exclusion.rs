@@ -9,9 +9,7 @@ use model::TypeId;
 const NEVER_MIRRORED: &[(&str, &str)] = &[
     ("", "pods"),
     ("", "events"),
-    ("", "endpoints"),
     ("events.k8s.io", "events"),
-    ("discovery.k8s.io", "endpointslices"),
     ("coordination.k8s.io", "leases"),
     ("apps", "controllerrevisions"),
     ("flowcontrol.apiserver.k8s.io", "flowschemas"),
@@ -22,6 +20,24 @@ const NEVER_MIRRORED: &[(&str, &str)] = &[
     // A request to save is not state to keep.
     ("configbutler.ai", "commitrequests"),
 ];
+
+/// Types that nodes, drivers and the API server generate, mirrored only when a rule names them.
+const ONLY_BY_NAME: &[(&str, &str)] = &[
+    ("networking.k8s.io", "ipaddresses"),
+    ("resource.k8s.io", "resourceslices"),
+    ("storage.k8s.io", "csinodes"),
+    ("storage.k8s.io", "csistoragecapacities"),
+    ("storage.k8s.io", "volumeattachments"),
+];
+/// The operator's own API group.
+const OWN_GROUP: &str = "configbutler.ai";
+
+/// Returns whether `resources: ["*"]` leaves the type out. `api_groups` are those of the rule's item: naming the
+/// operator's group selects its kinds.
+pub(crate) fn is_excluded_from_wildcard(type_id: &TypeId, api_groups: &[String]) -> bool {
+    ONLY_BY_NAME.contains(&(&*type_id.group, &*type_id.resource))
+        || (&*type_id.group == OWN_GROUP && !api_groups.iter().any(|group| group == OWN_GROUP))
+}
 
 /// Says whether the type is never mirrored.
 pub fn is_excluded(type_id: &TypeId, excluded_groups: &[String]) -> bool {

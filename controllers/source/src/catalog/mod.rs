@@ -14,6 +14,7 @@ pub mod version;
 pub(crate) mod discovery;
 #[cfg(test)]
 pub(crate) mod fixture;
+pub(crate) mod informers;
 pub(crate) mod schemas;
 
 use std::collections::BTreeMap;

@@ -100,8 +100,11 @@ impl Registry {
                     .cmp(&not_preferred(b))
                     .then_with(|| version::by_priority(left, right))
             });
-            for (version, known) in ordered {
-                known.classify(group, version, policy, &mut catalog);
+            // A version that was removed from a CRD answers 404, so during its grace it comes last.
+            for vanished in [false, true] {
+                for (version, known) in &ordered {
+                    known.classify(group, version, vanished, policy, &mut catalog);
+                }
             }
         }
         catalog
@@ -142,8 +145,18 @@ impl GroupVersion {
         }
     }
 
-    fn classify(&self, group: &str, version: &str, policy: &Policy, catalog: &mut Catalog) {
+    fn classify(
+        &self,
+        group: &str,
+        version: &str,
+        vanished: bool,
+        policy: &Policy,
+        catalog: &mut Catalog,
+    ) {
         for (name, known) in &self.resources {
+            if known.vanished_at.is_some() != vanished {
+                continue;
+            }
             let type_id = TypeId::new(group, name.as_str());
             let trusted = self.trusted && known.vanished_at.is_none();
             let shared = self.shares_its_kind(name, &known.facts);

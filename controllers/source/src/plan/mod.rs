@@ -3,18 +3,22 @@
 //! All of it is pure. Read [`select`] (what one rule selects), [`resolve`] here (rules together; which of them
 //! overlap is decided in `policy`) and [`diff`] (what has to start and stop).
 
+mod authorize;
 pub mod diff;
 mod select;
+mod suggest;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use board::RuleResolution;
+use model::sanitize::has_generated_objects;
 use model::{Collection, RuleKey, ServedType};
 use policy::overlap::{RuleCollections, collection_conflicts};
 
 use crate::catalog::Catalog;
 use crate::declaration::RuleDeclaration;
 
+pub use authorize::grant_refusal;
 pub use diff::PlanDiff;
 use select::{Reading, Selection};
 
@@ -23,16 +27,26 @@ use select::{Reading, Selection};
 pub struct WatchPlan {
     /// Each collection with the version that it is read in.
     pub collections: BTreeMap<Collection, ServedType>,
+    /// The collections that only `resources: ["*"]` selects, where that leaves out some of their objects.
+    pub wildcard_only: BTreeSet<Collection>,
     /// What each rule resolved to. A rule that selects nothing is resolved too.
     pub rules: BTreeMap<RuleKey, RuleResolution>,
 }
 
 /// Decides what is watched for the rules of one target. The result does not depend on their order.
 pub fn resolve(rules: &[RuleDeclaration], catalog: &Catalog) -> WatchPlan {
-    let selections: Vec<(&RuleDeclaration, Selection)> = rules
-        .iter()
-        .map(|rule| (rule, select::rule(rule, catalog)))
-        .collect();
+    let mut plan = WatchPlan::default();
+    let mut selections: Vec<(&RuleDeclaration, Selection)> = Vec::new();
+    for rule in rules {
+        let selection = select::rule(rule, catalog);
+        match grant_refusal(rule, &selection.collections()) {
+            Some(message) => {
+                plan.rules
+                    .insert(rule.rule.clone(), RuleResolution::NotAllowed { message });
+            }
+            None => selections.push((rule, selection)),
+        }
+    }
     let asked: Vec<_> = selections
         .iter()
         .map(|(rule, selection)| RuleCollections {
@@ -43,16 +57,26 @@ pub fn resolve(rules: &[RuleDeclaration], catalog: &Catalog) -> WatchPlan {
         .collect();
     let refused = collection_conflicts(&asked);
     let mut readings: BTreeMap<Collection, Reading> = BTreeMap::new();
-    let mut plan = WatchPlan::default();
-    for (rule, selection) in selections {
+    let mut named = BTreeSet::new();
+    for (rule, mut selection) in selections {
         let resolution = match refused.get(&rule.rule) {
             Some(conflict) => RuleResolution::Overlaps {
                 message: conflict.to_string(),
             },
-            None => keep(selection, &mut readings),
+            None => {
+                named.append(&mut selection.named);
+                keep(selection, &mut readings)
+            }
         };
         plan.rules.insert(rule.rule.clone(), resolution);
     }
+    let unnamed = readings
+        .keys()
+        .filter(|collection| !named.contains(*collection));
+    plan.wildcard_only = unnamed
+        .filter(|collection| has_generated_objects(&collection.type_id))
+        .cloned()
+        .collect();
     plan.collections = readings
         .into_iter()
         .map(|(collection, reading)| (collection, reading.served))

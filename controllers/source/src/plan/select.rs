@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Collection, Scope, ServedType, TypeId};
 
+use super::suggest::did_you_mean;
+use crate::catalog::exclusion::is_excluded_from_wildcard;
 use crate::catalog::{Catalog, CatalogVersion, Followability};
 use crate::declaration::{ItemDeclaration, RuleDeclaration};
 
@@ -23,6 +25,8 @@ pub(super) struct Selection {
     pub(super) selected: Vec<(usize, Collection, Reading)>,
     /// A sentence about each name that selects nothing.
     pub(super) unresolved: BTreeSet<String>,
+    /// The collections that an item selects by name rather than by `*`.
+    pub(super) named: BTreeSet<Collection>,
 }
 
 impl Selection {
@@ -44,7 +48,14 @@ pub(super) fn rule(rule: &RuleDeclaration, catalog: &Catalog) -> Selection {
         for name in &item.resources {
             let name = name.trim().to_lowercase();
             match select(&name, item, catalog) {
-                Ok(found) => of_item.extend(found),
+                Ok(found) => {
+                    if name != EVERY {
+                        selection
+                            .named
+                            .extend(found.iter().map(|(collection, _)| collection.clone()));
+                    }
+                    of_item.extend(found);
+                }
                 Err(reason) => {
                     selection.unresolved.insert(reason);
                 }
@@ -70,12 +81,23 @@ fn select(
         if !names(name, type_id) || !in_groups(item, type_id) {
             continue;
         }
+        if name == EVERY
+            && is_excluded_from_wildcard(type_id, given(&item.api_groups).unwrap_or_default())
+        {
+            continue;
+        }
         match pick_version(item, versions) {
             Ok(selected) => found.push((collection(type_id, item), selected)),
             Err(reason) => near_misses.push(format!("{type_id} {reason}")),
         }
     }
     if name == EVERY {
+        if found.is_empty() {
+            return Err(format!(
+                "\"*\" matches no type that this rule can mirror{}; check apiGroups and apiVersions",
+                within(item)
+            ));
+        }
         return Ok(found);
     }
     let obstructed = catalog
@@ -87,8 +109,9 @@ fn select(
     near_misses.extend(obstructed);
     match found.as_slice() {
         [] if near_misses.is_empty() => Err(format!(
-            "{name} is not served by the cluster{}",
-            within(item)
+            "{name} is not served by the cluster{}{}",
+            within(item),
+            did_you_mean(name, catalog)
         )),
         [] => Err(near_misses.join("; ")),
         [_, _, ..] if given(&item.api_groups).is_none() => Err(ambiguous(name, &found)),

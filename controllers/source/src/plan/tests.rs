@@ -53,6 +53,7 @@ fn rule(name: &str, created_at: u64, items: &[&str]) -> RuleDeclaration {
         rule: key(name),
         created_at,
         items: items.iter().map(|text| item(text)).collect(),
+        cluster_grant: None,
     }
 }
 
@@ -72,13 +73,15 @@ fn shown(plan: &WatchPlan) -> Vec<String> {
 fn unresolved(plan: &WatchPlan, name: &str) -> Vec<String> {
     match &plan.rules[&key(name)] {
         RuleResolution::Resolved { unresolved, .. } => unresolved.clone(),
-        RuleResolution::Overlaps { message } => panic!("{message}"),
+        refused => panic!("{refused:?}"),
     }
 }
 
 fn refused(plan: &WatchPlan, name: &str) -> String {
     match &plan.rules[&key(name)] {
-        RuleResolution::Overlaps { message } => message.clone(),
+        RuleResolution::Overlaps { message } | RuleResolution::NotAllowed { message } => {
+            message.clone()
+        }
         resolved => panic!("{resolved:?}"),
     }
 }
@@ -140,6 +143,22 @@ fn a_name_that_selects_nothing_is_told_and_is_no_error() {
             "configmaps lives in namespaces, so only a WatchRule selects it",
         ),
         ("-|-|pods|a", "pods is never mirrored"),
+        (
+            "|-|deployments|a",
+            r#"deployments is not served by the cluster in ""; did you mean {apiGroups: ["apps"], resources: [deployments]}?"#,
+        ),
+        (
+            "-|-|ConfigMap|a",
+            r#"configmap is not served by the cluster; did you mean {apiGroups: [""], resources: [configmaps]}?"#,
+        ),
+        (
+            "-|-|deployments.apps|a",
+            r#"deployments.apps is not served by the cluster; did you mean {apiGroups: ["apps"], resources: [deployments]}?"#,
+        ),
+        (
+            "aps|-|*|a",
+            r#""*" matches no type that this rule can mirror in "aps"; check apiGroups and apiVersions"#,
+        ),
         ("-|-|zebras|a", "zebras is not served by the cluster"),
         (
             "apps|-|zebras|a",
@@ -294,4 +313,68 @@ fn a_collection_stops_before_an_overlapping_one_starts() {
     assert_eq!(names(&still.wait).len(), 2, "they have not stopped yet");
     let stopped = wanted.diff(&rest, &BTreeSet::new());
     assert!(stopped.wait.is_empty() && stopped.start.len() == 3);
+}
+
+fn catalog_after(scans: &[&[(&str, &[&str])]]) -> Catalog {
+    let mut registry = Registry::default();
+    for answer in scans {
+        registry.absorb(scan(answer), 0, Duration::from_secs(60));
+    }
+    registry.catalog(&Policy::default())
+}
+
+#[test]
+fn a_wildcard_leaves_out_what_only_a_name_selects() {
+    let catalog = catalog_after(&[&[
+        ("v1", &["serviceaccounts"]),
+        ("configbutler.ai/v1", &["gittargets"]),
+    ]]);
+    let of = |items: &[&str]| {
+        let plan = resolve(&[rule("r", 0, items)], &catalog);
+        (plan.collections.len(), plan.wildcard_only.len())
+    };
+    assert_eq!(of(&["*|-|*|a"]), (1, 1));
+    assert_eq!(of(&["*|-|*|a", "-|-|serviceaccounts|a"]), (1, 0));
+    assert_eq!(of(&["*|-|*,gittargets|a"]), (2, 1));
+    assert_eq!(of(&["configbutler.ai|-|*|a"]), (1, 0));
+}
+
+#[test]
+fn a_version_that_is_no_longer_served_yields_at_once_to_one_that_is() {
+    let catalog = catalog_after(&[
+        &[("a.io/v1", &["widgets"])],
+        &[("a.io/v2beta1", &["widgets"])],
+    ]);
+    let plan = resolve(&[rule("r", 0, &["*|-|*|a"])], &catalog);
+    assert_eq!(shown(&plan), ["widgets.a.io in a@v2beta1"]);
+}
+
+#[test]
+fn discovery_never_widens_a_grant_of_cluster_resources() {
+    let granted = |items: &[&str]| {
+        let consumer = Namespace::new("team-a").unwrap();
+        let grant = crate::ClusterGrant {
+            resources: policy::ClusterResourceUnion::of(&[policy::ClusterResource::parse("nodes")]),
+            holder: policy::GrantHolder {
+                kind: "KubeProvider",
+                namespace: consumer.clone(),
+                name: ObjectName::new("local").unwrap(),
+                field: "spec.allowedGitTargets",
+            },
+            consumer,
+        };
+        let rule = RuleDeclaration {
+            cluster_grant: Some(grant),
+            ..rule("r", 0, items)
+        };
+        resolve(&[rule], &catalog())
+    };
+    assert_eq!(shown(&granted(&["-|-|Nodes|cluster"])), ["nodes@v1"]);
+    let plan = granted(&["-|-|nodes|cluster", "-|-|things|cluster"]);
+    assert_eq!(shown(&plan), Vec::<String>::new(), "refused as a whole");
+    let message = refused(&plan, "r");
+    assert!(
+        message.contains("spec.rules[1] (things.c.io) is not allowed"),
+        "{message}"
+    );
 }

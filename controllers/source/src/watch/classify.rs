@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use model::sanitize::{identity, sanitize};
+use model::sanitize::{identity, left_out_by_wildcard, sanitize};
 use model::{DesiredObject, LeftOut, LiveObject, ResourceId, ServedType, Uid};
 use serde_json::{Map, Value};
+
+use super::memory::Memory;
 
 /// What one object means.
 #[derive(Debug)]
@@ -27,7 +29,14 @@ pub(super) enum Classified {
 }
 
 /// Judges an object as the API server sent it.
-pub(super) fn classify(served: &Arc<ServedType>, mut value: Map<String, Value>) -> Classified {
+///
+/// `wildcard` is the session's memory if only a wildcard selects the collection. An object that is already
+/// mirrored stays so, or the edit that restores its generated state would be lost.
+pub(super) fn classify(
+    served: &Arc<ServedType>,
+    wildcard: Option<&Memory>,
+    mut value: Map<String, Value>,
+) -> Classified {
     let metadata = value.get_mut("metadata").and_then(Value::as_object_mut);
     // Taken out first, because an object that is left out anyway stays left out while it is being deleted.
     let going = metadata.is_some_and(|metadata| metadata.remove("deletionTimestamp").is_some());
@@ -36,7 +45,12 @@ pub(super) fn classify(served: &Arc<ServedType>, mut value: Map<String, Value>) 
         served: Arc::clone(served),
         value,
     };
-    match sanitize(&live) {
+    let sanitized = sanitize(&live).and_then(|object| {
+        let applies = wildcard.is_some_and(|memory| memory.get(object.id()).is_none());
+        let left_out = applies.then(|| left_out_by_wildcard(&live)).flatten();
+        left_out.map_or(Ok(object), Err)
+    });
+    match sanitized {
         Ok(object) if going => Classified::RemovedObject {
             id: object.id().clone(),
             uid: object.uid().cloned(),

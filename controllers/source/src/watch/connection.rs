@@ -29,7 +29,7 @@ pub(crate) trait CollectionApi: Send + Sync + 'static {
     /// Opens a stream.
     fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>>;
 
-    /// Reads one page of the collection. Only used where the server offers no initial events.
+    /// Reads one page of the collection. Only used after a streaming list has failed.
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>>;
 }
 
@@ -106,7 +106,12 @@ impl KubeCollection {
         Ok(Page {
             resource_version: list.metadata.resource_version,
             next: Some(list.metadata.r#continue).filter(|token| !token.is_empty()),
-            objects: list.items.into_iter().map(|item| self.name(item)).collect(),
+            objects: list
+                .items
+                .into_iter()
+                .flatten()
+                .map(|item| self.name(item))
+                .collect(),
         })
     }
 
@@ -167,7 +172,7 @@ fn path(collection: &Collection, served: &ServedType) -> String {
 struct List {
     metadata: ListMetadata,
     #[serde(default)]
-    items: Vec<Map<String, Value>>,
+    items: Option<Vec<Map<String, Value>>>,
 }
 
 #[derive(Deserialize)]

@@ -8,6 +8,7 @@
 pub(crate) mod author;
 mod classify;
 pub(crate) mod connection;
+mod initial_events;
 mod memory;
 mod pace;
 pub(crate) mod progress;

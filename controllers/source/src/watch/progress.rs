@@ -40,7 +40,9 @@ impl Progress {
 
     /// Tells that so many initial events have arrived.
     pub(super) fn replaying(&self, received: usize) {
-        if received.is_multiple_of(STEP) {
+        // A retry that has received nothing yet is no progress.
+        let is_retry = received == 0 && matches!(self.state(), StreamState::Blocked { .. });
+        if received.is_multiple_of(STEP) && !is_retry {
             self.set(StreamState::Replaying { received });
         }
     }
@@ -65,6 +67,7 @@ impl Progress {
             ApiErrorKind::Expired
             | ApiErrorKind::StreamingUnsupported
             | ApiErrorKind::NotServed
+            | ApiErrorKind::TryLater
             | ApiErrorKind::Unavailable => "WatchError",
         };
         self.blocked(reason, &api_error.message, now);

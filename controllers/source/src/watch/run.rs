@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::author::AuthorResolver;
 use super::connection::{CollectionApi, EventStream};
+use super::initial_events;
 use super::pace;
 use super::progress::Progress;
 use super::replay::ObjectSet;
@@ -31,12 +32,16 @@ const INTAKE_CHECK: Duration = Duration::from_millis(250);
 const MAX_IN_FLIGHT: usize = 64;
 /// How much longer than agreed a connection may stay silent before it is taken for dead.
 const SILENCE_MARGIN: Duration = Duration::from_secs(15);
+/// A warning is logged at the third failure in a row, and at every tenth after it.
+const WARN_AT_FAILURE: u32 = 3;
 
 /// One collection, watched for one target.
 pub(crate) struct CollectionWatch<A> {
     pub(crate) target: TargetKey,
     pub(crate) collection: Collection,
     pub(crate) served: Arc<ServedType>,
+    /// Whether only `resources: ["*"]` selects the collection.
+    pub(crate) wildcard_only: bool,
     pub(crate) api: A,
     pub(crate) sink: Arc<dyn Sink>,
     pub(crate) author: AuthorResolver,
@@ -78,7 +83,7 @@ impl From<ApiError> for Ended {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Observation {
     InitialEvents,
-    /// The server offers no initial events on this collection.
+    /// The streaming list of this collection failed.
     List,
 }
 
@@ -98,24 +103,30 @@ struct Position {
     /// Why the next replay is made.
     recovery: Recovery,
     attempt: u64,
+    /// Failed connections in a row.
+    failures: u32,
+    /// When the server accepted the current connection.
+    connected_at: Option<Instant>,
 }
 
 impl<A: CollectionApi> CollectionWatch<A> {
     /// Watches until it is told to stop or its branch is gone.
     pub(crate) async fn run(self) -> WatchEnd {
         let mut handing = Delivering {
-            session: Session::new(Arc::clone(&self.served)),
+            session: Session::new(Arc::clone(&self.served)).wildcard_only(self.wildcard_only),
             on_their_way: FuturesOrdered::new(),
         };
         let mut course = Position {
             observation: Observation::InitialEvents,
             recovery: Recovery::Replay,
             attempt: 0,
+            failures: 0,
+            connected_at: None,
         };
         loop {
             let opened_at = Instant::now();
-            let resumed = handing.session.opening() != Opening::Replay;
-            let Err(mut ended) = self.attend(&mut handing, &course).await;
+            let opening = handing.session.opening();
+            let Err(mut ended) = self.attend(&mut handing, &mut course).await;
             // Where the next stream begins depends on what is accepted.
             if let Err(end) = self.all_accepted(&mut handing).await {
                 ended = end;
@@ -124,7 +135,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             let lasted = opened_at.elapsed();
             course.attempt += 1;
             course.recovery = Recovery::Replay;
-            let wait = match self.settle(session, &mut course, ended, resumed, lasted) {
+            let wait = match self.settle(session, &mut course, ended, &opening, lasted) {
                 Ok(wait) => wait,
                 Err(end) => return end,
             };
@@ -140,11 +151,21 @@ impl<A: CollectionApi> CollectionWatch<A> {
         session: &mut Session,
         course: &mut Position,
         ended: Ended,
-        resumed: bool,
+        opening: &Opening,
         lasted: Duration,
     ) -> Result<Duration, WatchEnd> {
         let jitter = pace::jitter((&self.target, &self.collection), course.attempt);
         let delay = self.settings.reconnect_delay;
+        let resumed = *opening != Opening::Replay;
+        let followed_outage = course.failures > 0;
+        let was_healthy = course
+            .connected_at
+            .take()
+            .is_some_and(|at| at.elapsed() >= delay)
+            && self.progress.state() == StreamState::Streaming;
+        if was_healthy {
+            course.failures = 0;
+        }
         match ended {
             Ended::ForGood(end) => {
                 self.metrics.session_ended(SessionEnd::Stopped);
@@ -153,6 +174,13 @@ impl<A: CollectionApi> CollectionWatch<A> {
             Ended::Closed => {
                 self.metrics.session_ended(SessionEnd::Closed);
                 session.disconnected();
+                // A watch cache that is behind the cursor, as after a restore of etcd, reports no error. It
+                // sends nothing, not even bookmarks.
+                let was_silent =
+                    session.opening() == *opening && lasted >= self.settings.session_limit / 2;
+                if followed_outage && was_silent {
+                    session.restart();
+                }
                 Ok(pace::after_close(delay, jitter, lasted))
             }
             Ended::ResyncWanted => {
@@ -169,30 +197,55 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     let lasted = if resumed { delay } else { lasted };
                     pace::after_close(delay, jitter, lasted)
                 }
-                (ApiErrorKind::StreamingUnsupported, Opening::Replay)
-                    if course.observation == Observation::InitialEvents =>
-                {
+                (
+                    ApiErrorKind::StreamingUnsupported
+                    | ApiErrorKind::Expired
+                    | ApiErrorKind::Unavailable,
+                    Opening::Replay,
+                ) if course.observation == Observation::InitialEvents => {
+                    if course.failures == 0 {
+                        tracing::info!(
+                            git_target = %self.target, collection = %self.collection, error = %api_error,
+                            "streaming list failed; falling back to LIST and watch"
+                        );
+                    }
+                    session.restart();
                     course.observation = Observation::List;
                     Duration::ZERO
                 }
-                _ => {
-                    self.give_way(&api_error, lasted);
+                (_, next) => {
+                    if next == Opening::Replay {
+                        // LIST does no better, so the streaming list was not at fault.
+                        course.observation = Observation::InitialEvents;
+                    }
+                    course.failures = course.failures.saturating_add(1);
+                    self.report_failure(&api_error, course.failures, was_healthy);
                     session.disconnected();
-                    pace::after_error(delay, jitter, api_error.retry_after)
+                    pace::after_error(
+                        pace::backoff(delay, course.failures),
+                        jitter,
+                        api_error.retry_after,
+                    )
                 }
             }),
         }
     }
 
-    /// Tells about a fault. A stream that broke after a while is opened again without a word; if that does
-    /// not work either, its own fault is told.
-    fn give_way(&self, api_error: &ApiError, lasted: Duration) {
+    /// Counts and logs a failed connection. A healthy stream that broke is not reported as blocked unless the
+    /// next attempt fails too.
+    fn report_failure(&self, error: &ApiError, failures: u32, was_healthy: bool) {
         self.metrics.session_ended(SessionEnd::Error);
         self.metrics.event(EventOutcome::StreamError);
-        tracing::debug!(git_target = %self.target, collection = %self.collection, %api_error, "watch broke");
-        let was_streaming = self.progress.state() == StreamState::Streaming;
-        if !was_streaming || lasted < self.settings.reconnect_delay {
-            self.progress.blocked_by(api_error, (self.clock)().wall);
+        if failures % 10 == WARN_AT_FAILURE {
+            tracing::warn!(
+                git_target = %self.target, collection = %self.collection, %error, failures,
+                "watch keeps failing; retrying with backoff"
+            );
+        } else {
+            tracing::debug!(git_target = %self.target, collection = %self.collection, %error, "watch failed");
+        }
+        if !was_healthy {
+            self.progress.blocked_by(error, (self.clock)().wall);
         }
     }
 
@@ -205,7 +258,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Opens one stream and works through it until it ends.
-    async fn attend(&self, handing: &mut Delivering, course: &Position) -> Flow<Infallible> {
+    async fn attend(&self, handing: &mut Delivering, course: &mut Position) -> Flow<Infallible> {
         let started = Instant::now();
         match (handing.session.opening(), course.observation) {
             (Opening::Resume { .. }, _) => self.metrics.recovered(Recovery::CursorResume),
@@ -217,10 +270,20 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 self.observe_by_list(handing, started).await?;
             }
         }
-        let opening = handing.session.opening();
+        let opening = match (handing.session.opening(), course.observation) {
+            // The list had no resourceVersion, so the watch starts at the present.
+            (Opening::Replay, Observation::List) => Opening::Resume {
+                resource_version: String::new(),
+            },
+            (opening, _) => opening,
+        };
         let mut stream = self.answer(self.api.watch(opening.clone())).await?;
+        course.connected_at = Some(Instant::now());
         match opening {
-            Opening::Replay => self.progress.replaying(0),
+            Opening::Replay => {
+                stream = initial_events::bounded(stream);
+                self.progress.replaying(0);
+            }
             Opening::Resume { .. } => self.progress.streaming(),
         }
         loop {

@@ -37,6 +37,8 @@ enum Answer {
     Breaking(Vec<WatchEvent>, ApiError),
     /// An error instead of a stream.
     ApiError(ApiError),
+    /// A stream without events that the server ends at its timeout.
+    SilentSession,
     /// A page of a list.
     Page(Page),
 }
@@ -74,6 +76,10 @@ impl CollectionApi for Script {
                 Ok(events(script).chain(end).boxed())
             }
             Some(Answer::ApiError(api_error)) => Err(api_error),
+            Some(Answer::SilentSession) => {
+                let timeout = tokio::time::sleep(Duration::from_secs(280));
+                Ok(stream::pending().take_until(timeout).boxed())
+            }
             Some(Answer::Page(_)) => panic!("a page for a watch"),
             None => return future::pending().boxed(),
         };
@@ -211,6 +217,7 @@ impl Bench {
                 selector: Selector::everything(),
             },
             served: Arc::new(served),
+            wildcard_only: false,
             api: api.clone(),
             sink: Arc::clone(&branch) as Arc<dyn Sink>,
             author: AuthorResolver::Operator,
@@ -488,4 +495,99 @@ async fn a_connection_that_went_silent_is_opened_again() {
     assert_eq!(bench.told().await, "snapshot [a] at 2");
     assert_eq!(bench.told().await, "UPDATE a");
     assert_eq!(bench.api.requests(), ["replay", "resume 2"]);
+}
+
+fn last_page(names: &[&str]) -> Answer {
+    Answer::Page(Page {
+        objects: names.iter().map(|name| object(name, 1)).collect(),
+        resource_version: "9".to_owned(),
+        next: None,
+    })
+}
+
+fn status(code: u16, cause: &str) -> ApiError {
+    let status = json!({"code": code, "details": {"causes": [{"reason": cause}]}});
+    ApiError::from_status(&serde_json::from_value(status).unwrap())
+}
+
+#[tokio::test(start_paused = true)]
+async fn any_failed_or_unfinished_streaming_list_falls_back_to_list() {
+    let plain_bookmark = WatchEvent::Bookmark {
+        resource_version: "2".to_owned(),
+        ends_initial_events: false,
+    };
+    for streaming_list in [
+        Answer::ApiError(status(500, "")),
+        Answer::Breaking(vec![], status(500, "")),
+        Answer::Breaking(vec![], status(504, "ResourceVersionTooLarge")),
+        Answer::Closing(vec![added("stale", 1)]),
+        Answer::Stream(vec![added("stale", 1), plain_bookmark]),
+    ] {
+        let mut bench = Bench::start([
+            streaming_list,
+            last_page(&["a"]),
+            Answer::Stream(vec![added("b", 10)]),
+        ]);
+        assert_eq!(bench.told().await, "snapshot [a] at 9");
+        assert_eq!(bench.told().await, "CREATE b");
+        assert_eq!(bench.api.requests(), ["replay", "list ", "resume 9"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_that_breaks_off_is_no_snapshot() {
+    let first_page = Page {
+        objects: vec![object("a", 1)],
+        resource_version: "9".to_owned(),
+        next: Some("more".to_owned()),
+    };
+    let mut bench = Bench::start([
+        Answer::ApiError(status(429, "")),
+        Answer::ApiError(status(500, "")),
+        Answer::Page(first_page),
+        Answer::ApiError(status(500, "")),
+        Answer::Stream(vec![added("b", 1), end(12)]),
+    ]);
+    assert_eq!(bench.told().await, "snapshot [b] at 12");
+    assert_eq!(
+        bench.api.requests(),
+        ["replay", "replay", "list ", "list more", "replay"]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cursor_ahead_of_the_server_is_given_up() {
+    let mut bench = Bench::start([
+        Answer::Closing(vec![end(900)]),
+        Answer::ApiError(status(504, "ResourceVersionTooLarge")),
+        Answer::Breaking(
+            vec![end(800)],
+            ApiError::unavailable("etcd is being restored"),
+        ),
+        Answer::SilentSession,
+        Answer::Stream(vec![end(7)]),
+    ]);
+    for version in [900, 800, 7] {
+        assert_eq!(bench.told().await, format!("snapshot [] at {version}"));
+    }
+    assert_eq!(
+        bench.api.requests(),
+        ["replay", "resume 900", "replay", "resume 800", "replay"]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forbidden_watch_backs_off_and_never_lists() {
+    let bench = Bench::start((0..200).map(|_| Answer::ApiError(status(403, ""))));
+    tokio::time::sleep(Duration::from_secs(300)).await;
+    let requests = bench.api.requests();
+    assert!((10..20).contains(&requests.len()), "{requests:?}");
+    assert!(requests.iter().all(|request| request == "replay"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_stops_answering_blocks_the_stream() {
+    let mut bench = Bench::start([Answer::Stream(vec![end(1)])]);
+    assert_eq!(bench.told().await, "snapshot [] at 1");
+    bench.state(is_blocked("WatchError")).await;
 }

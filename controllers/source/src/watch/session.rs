@@ -92,6 +92,7 @@ enum Accepted {
 #[derive(Debug)]
 pub(crate) struct Session {
     served: Arc<ServedType>,
+    wildcard_only: bool,
     phase: Phase,
     memory: Memory,
     /// Removals that were seen among the initial events, to be handed over behind the snapshot.
@@ -117,11 +118,20 @@ impl Session {
     pub(crate) fn new(served: Arc<ServedType>) -> Self {
         Self {
             served,
+            wildcard_only: false,
             phase: Phase::Replaying(Replay::default()),
             memory: Memory::default(),
             deferred: VecDeque::new(),
             receipt_is_out: false,
             unaccepted: 0,
+        }
+    }
+
+    /// Sets whether only `resources: ["*"]` selects the collection, which leaves out more generated objects.
+    pub(crate) fn wildcard_only(self, wildcard_only: bool) -> Self {
+        Self {
+            wildcard_only,
+            ..self
         }
     }
 
@@ -156,13 +166,21 @@ impl Session {
         let step = match &mut self.phase {
             Phase::Replaying(replay) => match event {
                 WatchEvent::Added(value) | WatchEvent::Modified(value) => {
-                    replay.see(classify(&self.served, value));
+                    replay.see(classify(
+                        &self.served,
+                        self.wildcard_only.then_some(&self.memory),
+                        value,
+                    ));
                     Step::Collected {
                         received: replay.received(),
                     }
                 }
                 WatchEvent::Deleted(value) => {
-                    replay.see_deleted(classify(&self.served, value));
+                    replay.see_deleted(classify(
+                        &self.served,
+                        self.wildcard_only.then_some(&self.memory),
+                        value,
+                    ));
                     Step::Collected {
                         received: replay.received(),
                     }
@@ -268,7 +286,11 @@ impl Session {
     }
 
     fn written(&mut self, value: Map<String, Value>, operation: Operation) -> Step {
-        match classify(&self.served, value) {
+        match classify(
+            &self.served,
+            self.wildcard_only.then_some(&self.memory),
+            value,
+        ) {
             Classified::Wanted(object) if self.memory.has(&object) => {
                 self.skip(Skip::Unchanged, object.resource_version().to_owned())
             }
@@ -306,7 +328,11 @@ impl Session {
     }
 
     fn deleted(&mut self, value: Map<String, Value>) -> Step {
-        let (id, uid, resource_version) = match classify(&self.served, value) {
+        let (id, uid, resource_version) = match classify(
+            &self.served,
+            self.wildcard_only.then_some(&self.memory),
+            value,
+        ) {
             Classified::Wanted(object) => (
                 object.id().clone(),
                 object.uid().cloned(),

@@ -154,3 +154,86 @@ async fn a_cluster_says_whether_it_can_be_used() {
     .await;
     source.stop().await;
 }
+
+/// Neither Service exists, so the conversion of Gizmos and the aggregated API are both down.
+const BROKEN_APIS: &str = "
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata: {name: v1.dangling.example.com}
+spec:
+  {group: dangling.example.com, version: v1, groupPriorityMinimum: 100, versionPriority: 100,
+   service: {name: absent, namespace: broken}}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: gizmos.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: gizmos, kind: Gizmo}
+  conversion:
+    strategy: Webhook
+    webhook: {conversionReviewVersions: [v1], clientConfig: {service: {name: absent, namespace: broken}}}
+  versions:
+    - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}
+    - {name: v2, served: true, storage: false, schema: {openAPIV3Schema: {type: object}}}
+";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn broken_or_unwatchable_types_are_blocked_alone_and_never_look_empty() {
+    let corner = Corner::new(own(ControlPlane::start().unwrap()), "broken");
+    corner.grant("configmaps,gizmos");
+    corner.run(&[
+        "create",
+        "role",
+        "lister",
+        "--verb=get,list",
+        "--resource=services",
+    ]);
+    corner.run(&[
+        "create",
+        "rolebinding",
+        "lister",
+        "--role=lister",
+        "--user",
+        &corner.user,
+    ]);
+    corner.apply(BROKEN_APIS);
+    corner.run(&[
+        "wait",
+        "crd/gizmos.example.com",
+        "--for=condition=Established",
+        "--timeout=120s",
+    ]);
+    let create = [
+        "create",
+        "--raw",
+        "/apis/example.com/v1/namespaces/broken/gizmos",
+        "-f",
+        "-",
+    ];
+    let gizmo = r#"{"apiVersion": "example.com/v1", "kind": "Gizmo", "metadata": {"name": "g"}}"#;
+    corner.admin.run_with_input(&create, gizmo).unwrap();
+    let settings = source::Settings {
+        answer_limit: std::time::Duration::from_secs(5),
+        ..settings()
+    };
+    let source = RunningSource::start(corner.client(None).await, settings);
+    let branch = Recorder::new();
+    let rules = vec![rule(
+        "r",
+        vec![corner.item(&["configmaps", "gizmos", "services"])],
+    )];
+    source.declare("apps", 1, &branch, rules).await;
+    let states = [
+        "configmaps in broken: streaming",
+        "services in broken: WatchNotPermitted",
+        "gizmos.example.com in broken: WatchError",
+    ];
+    source.until("apps", &states).await;
+    corner.write("a", "1");
+    branch
+        .expect(&["snapshot configmaps []", "CREATE a 1"])
+        .await;
+    source.stop().await;
+}

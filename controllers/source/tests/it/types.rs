@@ -30,7 +30,9 @@ fn unresolved(source: &RunningSource, key: &RuleKey) -> Vec<String> {
     let streams = source.streams("apps").unwrap_or_default();
     match streams.rules.get(key) {
         Some(RuleResolution::Resolved { unresolved, .. }) => unresolved.clone(),
-        Some(RuleResolution::Overlaps { message }) => vec![message.clone()],
+        Some(RuleResolution::Overlaps { message } | RuleResolution::NotAllowed { message }) => {
+            vec![message.clone()]
+        }
         None => Vec::new(),
     }
 }

@@ -494,3 +494,22 @@ fn d27_a_service_account_stays_under_its_older_name() {
     bed.mirror(&live.replace("one", "two"));
     assert_eq!(bed.text("apps/x.yaml"), held.replace("one", "two"));
 }
+
+#[test]
+fn aggregated_rules_are_neither_written_nor_removed() {
+    let role = |rules: &str| {
+        format!(
+            "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {{name: watchers}}\n\
+             aggregationRule: {{clusterRoleSelectors: [{{matchLabels: {{a: b}}}}]}}\nrules: {rules}\n"
+        )
+    };
+    let live = role("[{apiGroups: [''], resources: [pods], verbs: [get]}]");
+    assert_lacks(&new_document(&live), &["rules:", "pods"]);
+    for held in [
+        "[]",
+        "[{apiGroups: [''], resources: [nodes], verbs: [get]}]",
+    ] {
+        let mut bed = Bed::new().with("apps/role.yaml", &role(held));
+        assert_eq!(bed.mirror(&live), [""; 0], "{held}");
+    }
+}

@@ -173,6 +173,7 @@ pub(crate) fn rule(name: &str, items: Vec<ItemDeclaration>) -> RuleDeclaration {
     RuleDeclaration {
         rule: RuleKey::new(namespace("team-a"), ObjectName::new(name).unwrap()),
         created_at: 1,
+        cluster_grant: None,
         items,
     }
 }
