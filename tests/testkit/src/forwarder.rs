@@ -26,8 +26,17 @@ struct Wire {
 impl Forwarder {
     /// Starts in front of the server at that address or `https://` URL.
     pub fn to(server: &str) -> Result<Self> {
-        let server = server.trim_start_matches("https://").to_owned();
-        let listener = TcpListener::bind("127.0.0.1:0").context("cannot listen for a forwarder")?;
+        Self::start(0, server.trim_start_matches("https://").to_owned())
+    }
+
+    /// Forwards one port of this machine to another.
+    pub fn between(from: u16, to: u16) -> Result<Self> {
+        Self::start(from, format!("127.0.0.1:{to}"))
+    }
+
+    fn start(port: u16, server: String) -> Result<Self> {
+        let listener =
+            TcpListener::bind(("127.0.0.1", port)).context("cannot listen for a forwarder")?;
         let address = listener.local_addr().context("a listener has an address")?;
         let wire = Arc::new(Mutex::new(Wire::default()));
         let shared = Arc::clone(&wire);

@@ -91,6 +91,18 @@ impl Authority {
     }
 }
 
+/// Makes a server certificate as `openssl req -x509` does: self-signed and marked as a CA. It expires in that year.
+pub fn self_signed(name: &str, expires: i32) -> Result<CertifiedKey> {
+    let mut parameters = server(&[name])?;
+    parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    parameters.not_after = date_time_ymd(expires, 1, 1);
+    let key = generate_key()?;
+    Ok(CertifiedKey {
+        certificate: parameters.self_signed(&key)?.pem(),
+        key: key.serialize_pem(),
+    })
+}
+
 /// Generates a private key for signing.
 pub(crate) fn generate_key() -> Result<KeyPair> {
     KeyPair::generate().context("cannot generate a private key")

@@ -1,6 +1,7 @@
 //! Polling with a deadline, so that no test sleeps for a fixed time.
 
 use std::fmt::Display;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -30,6 +31,16 @@ pub fn until_ok<T>(
     mut probe: impl FnMut() -> Result<T>,
 ) -> Result<T> {
     poll(what, deadline, || probe().map_err(Some))
+}
+
+/// Sets a flag when it is dropped, so that helper threads in a `thread::scope` also stop when the test panics.
+#[derive(Debug)]
+pub struct SetOnDrop<'a>(pub &'a AtomicBool);
+
+impl Drop for SetOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::SeqCst);
+    }
 }
 
 fn poll<T>(

@@ -185,6 +185,17 @@ impl Credential {
     pub fn from_secret_data(data: &SecretData) -> Result<Self, CredentialError> {
         dialect::read(data)
     }
+
+    /// Returns the credential in the form that the host takes: GitHub accepts a token for Git only as a password.
+    pub(crate) fn for_host(&self, host: &str) -> Self {
+        match self {
+            Self::Bearer(token) if host == "github.com" => Self::Basic {
+                username: "x-access-token".to_owned(),
+                password: token.clone(),
+            },
+            other => other.clone(),
+        }
+    }
 }
 
 /// Says whether the credential may be used with the URL.
@@ -239,6 +250,15 @@ mod tests {
                 "{url} {credential:?}"
             );
         }
+    }
+
+    #[test]
+    fn only_github_gets_a_bearer_token_as_a_password() {
+        let secret = Secret::new("t".to_owned());
+        let token = Credential::Bearer(secret.clone());
+        let sent = token.for_host("github.com");
+        assert!(matches!(sent, Credential::Basic { password, .. } if password == secret));
+        assert_eq!(token.for_host("github.com.example.org"), token);
     }
 
     #[test]

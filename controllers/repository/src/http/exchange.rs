@@ -78,13 +78,16 @@ impl HttpRemote {
             .ok_or(RemoteError::Unsupported {
                 what: "the URL is not one for HTTP",
             })?;
+        let credential = endpoint
+            .credential
+            .for_host(url.host_str().unwrap_or_default());
         Ok(Self {
             client: build_client(endpoint, url.scheme() == "https")?,
             runtime,
             cancel,
             base: Base::new(url),
-            authorization: authorization(&endpoint.credential)?,
-            redactor: Redactor::over(&endpoint.credential),
+            authorization: authorization(&credential)?,
+            redactor: Redactor::over(&credential),
             limits: endpoint.limits,
             end_by: None,
         })
@@ -276,11 +279,12 @@ impl Exchange {
         text::shown(&words)
     }
 
-    /// Wants the exact type: whatever else a proxy or a login page sends is not Git.
+    /// Checks the media type, without its parameters: whatever else a proxy or a login page sends is not Git.
     fn check_content_type(&self, response: &Response, kind: &str) -> Result<(), RemoteError> {
         let wanted = format!("application/x-{}-{kind}", self.service.as_str());
         let got = response.headers().get(CONTENT_TYPE);
-        if got.is_some_and(|got| got.as_bytes().trim_ascii() == wanted.as_bytes()) {
+        let media_type = got.and_then(|got| got.as_bytes().split(|byte| *byte == b';').next());
+        if media_type.is_some_and(|got| got.trim_ascii().eq_ignore_ascii_case(wanted.as_bytes())) {
             return Ok(());
         }
         let got = got.map_or(&b"nothing"[..], HeaderValue::as_bytes);
@@ -307,13 +311,10 @@ fn build_client(endpoint: &Endpoint, tls: bool) -> Result<reqwest::Client, Remot
         builder = builder.no_proxy();
     }
     if let TlsTrust::SystemAnd(bundle) = &endpoint.trust {
-        let certificates = bundle
-            .certificates()
-            .iter()
-            .map(|certificate| reqwest::Certificate::from_der(certificate))
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(|error| from_reqwest(&error, "the certificates"))?;
-        builder = builder.tls_certs_merge(certificates);
+        let config = super::tls::trusting(bundle).map_err(|error| RemoteError::Tls {
+            detail: text::shown(error.to_string().as_bytes()),
+        })?;
+        builder = builder.tls_backend_preconfigured(config);
     } else if !tls {
         // Plain HTTP needs no authorities, and reading those of the system takes time and may fail.
         builder = builder.tls_certs_only([]);

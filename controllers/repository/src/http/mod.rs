@@ -7,5 +7,6 @@ mod body;
 mod exchange;
 mod gix_backend;
 mod redirect;
+mod tls;
 
 pub use exchange::HttpRemote;

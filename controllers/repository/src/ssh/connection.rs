@@ -5,9 +5,9 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use russh::client::{self, AuthResult, Handle, Msg};
+use russh::client::{self, AuthResult, GexParams, Handle, Msg};
 use russh::keys::{HashAlg, PrivateKeyWithHashAlg, PublicKeyOrCertificate};
-use russh::{AlgorithmKind, Channel, Disconnect, Preferred, SshId};
+use russh::{AlgorithmKind, Channel, Disconnect, Preferred, SshId, kex};
 use tokio::net::TcpStream;
 
 use super::command::SshLocation;
@@ -196,13 +196,31 @@ fn configuration(access: &Access) -> client::Config {
         preferred: Preferred {
             key: preference.keys.into(),
             host_key_certificates: preference.certificates.into(),
+            kex: key_exchanges().into(),
             ..Preferred::DEFAULT
         },
+        // The library asks for at least 3072 bits, OpenSSH for 2048, and some hosts have no larger group.
+        gex: GexParams::new(2048, 3072, 8192).expect("because the sizes are in ascending order"),
         keepalive_interval: Some(KEEPALIVE),
         keepalive_max: UNANSWERED_KEEPALIVES,
         nodelay: true,
         ..client::Config::default()
     }
+}
+
+/// Returns the library's key exchanges with the NIST curves, which are all that a host in FIPS mode offers, ahead of
+/// the slower finite-field groups.
+fn key_exchanges() -> Vec<kex::Name> {
+    let mut names = Preferred::DEFAULT.kex.into_owned();
+    let first_group = names.iter().position(|name| *name == kex::DH_GEX_SHA256);
+    let groups = names.split_off(first_group.unwrap_or(0));
+    names.extend([
+        kex::ECDH_SHA2_NISTP256,
+        kex::ECDH_SHA2_NISTP384,
+        kex::ECDH_SHA2_NISTP521,
+    ]);
+    names.extend(groups);
+    names
 }
 
 /// Judges what the host shows.

@@ -50,8 +50,9 @@ fn b001_two_peers_push_every_second_and_every_commit_of_all_three_is_there() {
                 scope.spawn(move || push_until(is_over, number, peer))
             })
             .collect();
+        let stop_peers = wait::SetOnDrop(&is_over);
         let contended = change_all(&stage, "contended", pushing);
-        is_over.store(true, Ordering::SeqCst);
+        drop(stop_peers);
         let pushes: Vec<u32> = pushes.into_iter().map(|it| it.join().unwrap()).collect();
         (contended, pushes)
     });

@@ -89,7 +89,7 @@ impl Fleet {
         let (peak, writes) = thread::scope(|scope| {
             let peak = scope.spawn(|| fleet.watch(&is_over));
             // Ends the other thread also when this one fails.
-            let over = PatchLayer(&is_over);
+            let over = wait::SetOnDrop(&is_over);
             fleet.wait_ready();
             let writes = fleet.write();
             fleet.wait_published(&writes);
@@ -258,15 +258,6 @@ impl Fleet {
             }
             assert!(changes.is_empty(), "{changes:?}");
         }
-    }
-}
-
-/// Says that something is over when it goes away.
-struct PatchLayer<'a>(&'a AtomicBool);
-
-impl Drop for PatchLayer<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::SeqCst);
     }
 }
 

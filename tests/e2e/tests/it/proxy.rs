@@ -51,6 +51,7 @@ fn no_call_fails_while_the_front_proxy_is_replaced() {
     let old = stage.control_plane.front_proxy().issue_client(PROXY);
     let (over, reads) = (AtomicBool::new(false), AtomicUsize::new(0));
     let rotated = std::thread::scope(|scope| {
+        let _stop_reading = wait::SetOnDrop(&over);
         let reading = scope.spawn(|| read_until(&stage.admin, &over, &reads));
         let three_more = || {
             let seen = reads.load(Ordering::SeqCst);

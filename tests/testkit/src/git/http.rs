@@ -22,7 +22,7 @@ use super::cgi::{Backend, Served};
 use super::clone::GitClone;
 use super::repository::{ObjectFormat, Repositories, Repository};
 use crate::background::{self, Handler, HttpServer, Response};
-use crate::pki::Authority;
+use crate::pki::{Authority, CertifiedKey};
 use crate::ports;
 use crate::usage::{self, Together};
 
@@ -219,7 +219,12 @@ impl GitServer {
     pub fn resume(&self) -> Result<()> {
         let mut running = lock(&self.running);
         if running.is_none() {
-            *running = Some(listen(&self.host, self.tls.as_ref(), self.address.port())?);
+            // A child process that another thread is just starting holds the old socket for a moment.
+            let listening =
+                crate::wait::until_ok("the server's port", crate::wait::GENEROUS, || {
+                    listen(&self.host, self.tls.as_ref(), self.address.port())
+                });
+            *running = Some(listening?);
         }
         Ok(())
     }
@@ -229,6 +234,14 @@ impl GitServer {
         let tls = self.tls.as_ref().context("the server speaks no TLS")?;
         self.stop();
         *lock(&tls.config) = config(&tls.authority, shown)?;
+        self.resume()
+    }
+
+    /// Presents this certificate from now on.
+    pub fn serve_certificate(&self, keys: &CertifiedKey) -> Result<()> {
+        let tls = self.tls.as_ref().context("the server speaks no TLS")?;
+        self.stop();
+        *lock(&tls.config) = config_for(keys)?;
         self.resume()
     }
 
@@ -355,6 +368,10 @@ fn config(authority: &Authority, shown: Shown) -> Result<Arc<ServerConfig>> {
         Shown::Expired => authority.issue_expired_server(&here),
         Shown::OfAnother => authority.issue_server(&["git.example.com"]),
     }?;
+    config_for(&keys)
+}
+
+fn config_for(keys: &CertifiedKey) -> Result<Arc<ServerConfig>> {
     let certificate =
         CertificateDer::from_pem_slice(keys.certificate.as_bytes()).context("not a certificate")?;
     let key = PrivateKeyDer::from_pem_slice(keys.key.as_bytes()).context("not a private key")?;

@@ -98,6 +98,7 @@ fn rotation(control_plane: &ControlPlane, extension: &Extension) -> Result<()> {
     let over = AtomicBool::new(false);
     let reads = AtomicUsize::new(0);
     std::thread::scope(|scope| {
+        let _stop_reading = wait::SetOnDrop(&over);
         let reading = scope.spawn(|| read_until(&extension.admin, &over, &reads));
         let rotated = (|| {
             let some_reads = || {
