@@ -1,6 +1,6 @@
 //! Keeps the registration true while the process serves, and removes it when it stops.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::TryStreamExt;
 use k8s_openapi::api::rbac::v1::ClusterRole;
@@ -8,8 +8,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use kube::api::{DeleteParams, Patch, PatchParams, WatchEvent, WatchParams};
 use kube::{Api, ResourceExt};
+use tokio::sync::mpsc::Sender;
 use tokio_util::sync::CancellationToken;
 
+use crate::availability::{Availability, Step, Tracker, why_unavailable};
 use crate::keep_certificate::CertificateReader;
 use crate::registration::{RegistrationMode, RegistrationPlan, Repair};
 
@@ -20,11 +22,16 @@ const WATCH_SECONDS: u32 = 290;
 /// The pause between two looks while the object goes.
 const REMOVAL_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// How long the withdrawal of an unreachable registration may take.
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Keeps one `APIService`.
 pub struct RegistrationKeeper {
     api: Api<APIService>,
     plan: RegistrationPlan,
     field_manager: &'static str,
+    /// How long the APIService may be unavailable, and who is notified of changes.
+    availability: Option<(Duration, Sender<Availability>)>,
 }
 
 /// The registration could not be removed, and a server that is gone while it is still registered
@@ -57,14 +64,30 @@ impl RegistrationKeeper {
             api: Api::all(client),
             plan,
             field_manager,
+            availability: None,
         }
+    }
+
+    /// Also follows the `Available` condition, and withdraws a registration of our own that stays unavailable.
+    #[must_use]
+    pub fn checking_availability(
+        mut self,
+        timeout: Duration,
+        changes: Sender<Availability>,
+    ) -> Self {
+        self.availability = Some((timeout, changes));
+        self
     }
 
     /// Keeps the registration true until cancelled. Start it when the server is ready to be called,
     /// not before: an object that leads nowhere spoils discovery for the whole cluster.
     pub async fn run(&self, mut certificate: CertificateReader, cancel: CancellationToken) {
+        let mut tracker = self
+            .availability
+            .as_ref()
+            .map(|(timeout, _)| Tracker::new(*timeout));
         while !cancel.is_cancelled() {
-            let reconcile_once = self.reconcile_once(&mut certificate);
+            let reconcile_once = self.reconcile_once(&mut certificate, tracker.as_mut());
             if let Some(Err(error)) = cancel.run_until_cancelled(reconcile_once).await {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
@@ -104,7 +127,11 @@ impl RegistrationKeeper {
     }
 
     /// Makes the registration true once, then waits until something changes.
-    async fn reconcile_once(&self, certificate: &mut CertificateReader) -> Result<(), kube::Error> {
+    async fn reconcile_once(
+        &self,
+        certificate: &mut CertificateReader,
+        tracker: Option<&mut Tracker>,
+    ) -> Result<(), kube::Error> {
         let Some(serving) = certificate.borrow_and_update().clone() else {
             self.wait_for_certificate(certificate).await;
             return Ok(());
@@ -142,13 +169,68 @@ impl RegistrationKeeper {
                 Some(patched)
             }
         };
-        let Some(version) = current.and_then(|object| object.resource_version()) else {
+        let Some((version, current)) =
+            current.and_then(|object| Some((object.resource_version()?, object)))
+        else {
             tokio::time::sleep(RETRY).await;
             return Ok(());
         };
+        let cause = why_unavailable(&current);
+        let step = tracker.map_or(Step::Wait, |tracker| {
+            tracker.observe(cause.is_none(), Instant::now())
+        });
+        let deadline = match step {
+            Step::Wait => None,
+            Step::WaitUntil(deadline) => Some(deadline),
+            Step::TimedOut { backoff } => {
+                self.give_up_for(backoff, &cause.unwrap_or_default()).await;
+                return Ok(());
+            }
+        };
+        self.notify(deadline.map_or(Availability::Available, |_| Availability::Pending))
+            .await;
+        let timeout = tokio::time::sleep_until(deadline.unwrap_or_else(Instant::now).into());
         tokio::select! {
             changed = self.wait_for_change(&version) => changed,
             () = self.wait_for_certificate(certificate) => Ok(()),
+            () = timeout, if deadline.is_some() => Ok(()),
+        }
+    }
+
+    /// Reports an outage, and withdraws a registration of our own until `backoff` has passed.
+    async fn give_up_for(&self, backoff: Duration, cause: &str) {
+        let name = self.plan.api.object_name();
+        let removal = match self.plan.mode {
+            RegistrationMode::SelfManaged => Some(self.remove(WITHDRAWAL_TIMEOUT).await),
+            RegistrationMode::Chart => None,
+        };
+        let withdrawn = matches!(removal, Some(Ok(())));
+        let consequence = match removal {
+            Some(Ok(())) => format!(
+                "It was withdrawn so that namespaces can be deleted, and is registered again in {} s",
+                backoff.as_secs()
+            ),
+            Some(Err(error)) => format!("No namespace can be deleted meanwhile: {error}"),
+            None => "No namespace can be deleted until it is available or removed".to_owned(),
+        };
+        let service = &self.plan.service;
+        let message = format!(
+            "the API server cannot reach APIService {name}. {consequence}. Allow traffic from the control plane to \
+             the Pods of Service {}/{} in the firewall and in every NetworkPolicy. The API server reports {cause}",
+            service.namespace, service.name
+        );
+        tracing::error!("{message}");
+        self.notify(Availability::Unreachable { message, withdrawn })
+            .await;
+        if withdrawn {
+            tokio::time::sleep(backoff).await;
+        }
+    }
+
+    async fn notify(&self, change: Availability) {
+        if let Some((_, changes)) = &self.availability {
+            // The receiver is gone only while the process stops.
+            changes.send(change).await.ok();
         }
     }
 

@@ -9,6 +9,7 @@
 //! (their form in a Secret), which [`keep_certificate`] puts to work; [`registration`] (the object and
 //! its judgement, no I/O), which [`keep_registration`] puts to work.
 
+mod availability;
 pub mod certificate;
 pub mod keep_certificate;
 pub mod keep_registration;
@@ -16,6 +17,7 @@ pub mod names;
 pub mod registration;
 pub mod stored;
 
+pub use availability::Availability;
 pub use certificate::{Material, ServingNames};
 pub use keep_certificate::{CertificateKeeper, CertificateReader, Serving, TlsMode};
 pub use keep_registration::{RegistrationKeeper, RemovalError, cluster_role_owner};

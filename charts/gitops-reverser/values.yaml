@@ -9,7 +9,8 @@ fullnameOverride: ""
 replicaCount: 1
 
 image:
-  repository: ghcr.io/configbutler/gitops-reverser
+  # -- No image is published. This is the name of the one that `cargo xtask image` builds.
+  repository: localhost/gitops-reverser
   # -- Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
@@ -98,6 +99,8 @@ controllerManager:
 git:
   # -- Age after which an idle branch is looked at again; 0 never looks.
   refreshInterval: 10m
+  # -- Shortest time between two pushes of a branch; raise it for a host with rate limits.
+  pushInterval: 5s
   # -- Longest time for one call to a Git host.
   callTimeout: 2m
   # -- Longest time for one push cycle.
@@ -115,6 +118,9 @@ persistence:
 apiservice:
   # -- Who registers the extension API: self (the operator, while it runs), chart, or none.
   registration: self
+  # -- How long the API server may fail to reach the extension API before that is reported and, with self, the
+  # registration is withdrawn for a while.
+  unavailableTimeout: 1m
 
 tls:
   # -- Who makes the serving certificate of the extension API: self. A Secret is not built yet.

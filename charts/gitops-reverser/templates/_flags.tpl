@@ -11,6 +11,7 @@
 - --data-dir=/var/lib/gitops-reverser
 - --branch-buffer-max-size={{ $manager.branchBufferMaxSize }}
 - --git-refresh-interval={{ .Values.git.refreshInterval }}
+- --git-push-interval={{ .Values.git.pushInterval }}
 - --git-call-timeout={{ .Values.git.callTimeout }}
 - --git-cycle-timeout={{ .Values.git.cycleTimeout }}
 - --insecure-allow-git-http={{ $manager.insecureAllowGitHTTP }}
@@ -23,6 +24,7 @@
 - --api-tls-mode={{ .Values.tls.mode }}
 - --api-service={{ include "gitops-reverser.apiService" . }}
 - --api-registration={{ .Values.apiservice.registration }}
+- --api-unavailable-timeout={{ .Values.apiservice.unavailableTimeout }}
 {{- if .Values.rbac.create }}
 - --api-owner={{ include "gitops-reverser.fullname" . }}
 {{- end }}

@@ -23,11 +23,16 @@ app.kubernetes.io/name: {{ include "gitops-reverser.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{/* A version as a label value, which allows no plus sign. Flux appends one and a commit id. */}}
+{{- define "gitops-reverser.labelValue" -}}
+{{- . | replace "+" "_" | trunc 63 | trimAll "-_." | quote }}
+{{- end }}
+
 {{/* The labels of every object. */}}
 {{- define "gitops-reverser.labels" -}}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | include "gitops-reverser.labelValue" }}
 {{ include "gitops-reverser.selectorLabels" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "gitops-reverser.labelValue" .Chart.AppVersion }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 

@@ -5,6 +5,7 @@ use board::{DirectoryReader, DirectoryWriter};
 
 use crate::build_info;
 use crate::servers::{Check, Readiness};
+use crate::wiring::api_availability::AvailabilityMetrics;
 
 /// The first part of the name of every family.
 pub const PREFIX: &str = "gitopsreverser";
@@ -27,6 +28,8 @@ const READY: FamilySpec<1> = FamilySpec {
 pub struct Metrics {
     /// Takes what the remaining parts count.
     pub registrar: Registrar,
+    /// The availability of the APIService.
+    pub availability: AvailabilityMetrics,
     /// What branch writers count.
     pub branch: branch::metrics::Metrics,
     /// What sources count.
@@ -44,10 +47,12 @@ impl Metrics {
     ) -> Result<Self, RegisterError> {
         let mut registrar = Registrar::new(PREFIX);
         own(&mut registrar, readiness.clone())?;
+        let availability = AvailabilityMetrics::register(&mut registrar)?;
         let branch = branch::metrics::Metrics::register(&mut registrar, directory)?;
         let source = source::Metrics::register(&mut registrar, directory)?;
         Ok(Self {
             registrar,
+            availability,
             branch,
             source,
         })

@@ -49,6 +49,8 @@ pub struct IdentitySettings {
 /// What watching clusters needs.
 #[derive(Debug, Clone)]
 pub struct SourceSettings {
+    /// The kubeconfig of the operator's own cluster, if one is named.
+    pub kubeconfig: Option<PathBuf>,
     /// The `KubeProvider` objects that may use the operator's own identity.
     pub in_cluster_providers: BTreeSet<KubeProviderKey>,
     /// Which types hold secrets.
@@ -68,6 +70,8 @@ pub struct GitSettings {
     pub branch_buffer_bytes: u64,
     /// Age after which an idle branch is looked at; `None` never looks.
     pub refresh_interval: Option<Duration>,
+    /// Shortest time between two pushes of a branch.
+    pub push_interval: Duration,
     /// Longest time for one call.
     pub call_timeout: Duration,
     /// Longest time for one push cycle.
@@ -91,6 +95,8 @@ pub struct ApiSettings {
     pub service: ServiceReference,
     /// Who registers it.
     pub registration: Registration,
+    /// How long it may be unavailable before that is reported.
+    pub unavailable_timeout: Duration,
     /// The ClusterRole that owns the registration.
     pub owner: Option<ObjectName>,
 }
@@ -139,6 +145,7 @@ fn identity(environment: &Environment) -> Result<IdentitySettings, model::Invali
 
 fn source(flags: &SourceFlags) -> SourceSettings {
     SourceSettings {
+        kubeconfig: flags.kubeconfig.clone(),
         in_cluster_providers: flags.in_cluster_kube_providers.0.clone(),
         sensitivity: flags.additional_sensitive_resources.clone(),
         allow_kubeconfig_exec: flags.insecure_kubeconfig_exec,
@@ -152,6 +159,7 @@ fn git(flags: &GitFlags) -> GitSettings {
         data_folder: flags.data_dir.clone(),
         branch_buffer_bytes: flags.branch_buffer_max_size.bytes(),
         refresh_interval: (!interval.is_zero()).then_some(interval),
+        push_interval: flags.git_push_interval,
         call_timeout: flags.git_call_timeout,
         cycle_timeout: flags.git_cycle_timeout,
         allow_http_credentials: flags.insecure_allow_git_http,
@@ -174,6 +182,7 @@ fn api(flags: &ApiFlags, identity: &IdentitySettings) -> Result<ApiSettings, mod
         listen: flags.api_bind_address.clone(),
         service,
         registration: flags.api_registration,
+        unavailable_timeout: flags.api_unavailable_timeout,
         owner: ObjectName::new(flags.api_owner.as_str()).ok(),
     })
 }

@@ -3,6 +3,8 @@
 //! The proxy of the environment is for Git hosts. The Kubernetes library would take it for every kubeconfig that names
 //! none, and no proxy is built into it.
 
+use std::path::Path;
+
 use kube::Client;
 use kube::client::ClientBuilder;
 use kube::config::{
@@ -26,6 +28,9 @@ pub enum OwnClusterError {
         /// What is missing in the Pod.
         in_cluster: Box<InClusterError>,
     },
+    /// The file that `--kubeconfig` names cannot be used.
+    #[error("--kubeconfig cannot be used: {0}")]
+    File(Box<KubeconfigError>),
     /// The kubeconfig names a proxy.
     #[error("the kubeconfig cannot be used: {NAMES_A_PROXY}")]
     NamesAProxy,
@@ -34,13 +39,13 @@ pub enum OwnClusterError {
     Client(#[source] Box<kube::Error>),
 }
 
-/// Makes the client of the cluster that the operator belongs to: the one of `KUBECONFIG` or `~/.kube/config`, else the
+/// Makes the client of the cluster that the operator belongs to: the one of `file`, `KUBECONFIG` or `~/.kube/config`, else the
 /// one of the Pod.
 ///
 /// # Errors
 /// Returns why there is no way to it.
-pub async fn own_client() -> Result<Client, OwnClusterError> {
-    let from_file = match Kubeconfig::read() {
+pub async fn own_client(file: Option<&Path>) -> Result<Client, OwnClusterError> {
+    let from_file = match file.map_or_else(Kubeconfig::read, Kubeconfig::read_from) {
         Ok(kubeconfig) if in_use(&kubeconfig).is_some_and(names_a_proxy) => {
             return Err(OwnClusterError::NamesAProxy);
         }
@@ -49,6 +54,8 @@ pub async fn own_client() -> Result<Client, OwnClusterError> {
     };
     let mut config = match from_file {
         Ok(config) => config,
+        // A file that was named is never replaced by another identity.
+        Err(error) if file.is_some() => return Err(OwnClusterError::File(Box::new(error))),
         Err(kubeconfig) => Config::incluster().map_err(|in_cluster| OwnClusterError::Unknown {
             kubeconfig: Box::new(kubeconfig),
             in_cluster: Box::new(in_cluster),
@@ -173,7 +180,7 @@ mod tests {
             .await
             .map(drop);
         println!("other cluster: {other:?}");
-        match own_client().await {
+        match own_client(None).await {
             Ok(_) => println!("own cluster: reached"),
             Err(error) => println!("own cluster: {error}"),
         }

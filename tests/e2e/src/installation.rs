@@ -24,6 +24,7 @@ pub(crate) fn values(ports: Ports) -> Value {
     let local = |port: u16| json!({"bindAddress": format!("127.0.0.1:{port}"), "port": port});
     let more = json!({
         "servers": {"healthProbe": local(ports.health), "metrics": local(ports.metrics)},
+        "git": {"pushInterval": "1s"},
         "controllerManager": {"insecureAllowGitHTTP": true},
         "kubeProvider": {
             "allowedGitTargets": [

@@ -92,7 +92,8 @@ fn forward(tools: &[Tool]) -> Result<ExitCode> {
     let given = arguments.len();
     arguments.retain(|word| word != "--no-build");
     if arguments.len() == given {
-        let binaries = ["build", "--workspace", "--bins"];
+        // `--examples` makes Cargo resolve features as it does for tests, so that nothing is built twice.
+        let binaries = ["build", "--workspace", "--bins", "--examples"];
         build::with_tools(tools, || build::cargo_succeeds(&binaries))?;
     }
     let tasks = std::env::current_exe()?.with_file_name("tasks");

@@ -1,8 +1,12 @@
 //! Flags about the extension API.
 
+use std::time::Duration;
+
 use clap::{Args, ValueEnum};
 
-use super::value::{Listen, ServiceReference, listen, name_or_empty, service_reference};
+use super::value::{
+    Listen, ServiceReference, listen, name_or_empty, positive_duration, service_reference,
+};
 
 /// Where the extension API is served and how the cluster learns of it.
 #[derive(Debug, Clone, Args)]
@@ -24,6 +28,11 @@ pub struct ApiFlags {
     /// Who registers the APIService: the operator while it runs, the chart, or nobody.
     #[arg(long, value_name = "WHO", default_value = "self")]
     pub api_registration: Registration,
+
+    /// How long the API server may fail to reach the extension API before the operator reports it and, with
+    /// `--api-registration=self`, withdraws the APIService for a while.
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = positive_duration)]
+    pub api_unavailable_timeout: Duration,
 
     /// ClusterRole that owns the registration, so that it goes with the release in any case.
     #[arg(long, value_name = "NAME", default_value = "", value_parser = name_or_empty)]

@@ -29,6 +29,10 @@ pub struct GitFlags {
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub git_refresh_interval: Duration,
 
+    /// Shortest time between two pushes of a branch; raise it for a host with rate limits.
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
+    pub git_push_interval: Duration,
+
     /// Longest time for one call to a Git host.
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = positive_duration)]
     pub git_call_timeout: Duration,

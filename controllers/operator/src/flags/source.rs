@@ -1,5 +1,7 @@
 //! Flags about the clusters that are mirrored from.
 
+use std::path::PathBuf;
+
 use clap::ArgAction::Set;
 use clap::Args;
 use model::Sensitivity;
@@ -11,6 +13,10 @@ use super::value::{KubeProviderList, go_bool, kube_provider_list, sensitive_type
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Source clusters")]
 pub struct SourceFlags {
+    /// Kubeconfig of the operator's own cluster; by default `KUBECONFIG`, `~/.kube/config`, then the Pod's identity.
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: Option<PathBuf>,
+
     /// KubeProviders that may use the operator's own identity with `spec.inCluster`, by exact name.
     #[arg(long, value_name = "NAMESPACE/NAME,...", default_value = "", value_parser = kube_provider_list)]
     pub in_cluster_kube_providers: KubeProviderList,

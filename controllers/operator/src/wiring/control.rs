@@ -109,7 +109,7 @@ fn branch_settings(git: &GitSettings, seed: u64) -> branch::Settings {
     branch::Settings {
         buffer_limit: usize::try_from(git.branch_buffer_bytes).unwrap_or(usize::MAX),
         item_charge: ITEM_CHARGE,
-        push_cooldown: 5_000,
+        push_cooldown: millis(git.push_interval),
         retry_first: 10_000,
         retry_longest: 300_000,
         refresh_interval: git.refresh_interval.map(millis),

@@ -11,19 +11,22 @@ use aggregation::tls::ServingCertificate;
 use aggregation::trust::{TrustPublisher, watch::watch_config_map};
 use anyhow::anyhow;
 use apiservice::{
-    ApiName, CertificateKeeper, CertificateReader, RegistrationKeeper, RegistrationMode,
-    RegistrationPlan, SecretName, ServiceName, ServingNames, TlsMode, cluster_role_owner,
+    ApiName, Availability, CertificateKeeper, CertificateReader, RegistrationKeeper,
+    RegistrationMode, RegistrationPlan, SecretName, ServiceName, ServingNames, TlsMode,
+    cluster_role_owner,
 };
 use board::DirectoryReader;
 use jiff::Timestamp;
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use views::Projector;
 
+use super::api_availability::{self, AvailabilityMetrics};
 use crate::build_info;
 use crate::flags::api::Registration;
 use crate::servers::{self, Check, Readiness};
-use crate::settings::ApiSettings;
+use crate::settings::{ApiSettings, IdentitySettings};
 
 /// The name under which the operator writes its APIService.
 const FIELD_MANAGER: &str = "gitops-reverser";
@@ -36,6 +39,8 @@ const GRACE: Duration = Duration::from_millis(500);
 pub(super) struct ExtensionApi {
     tasks: JoinSet<anyhow::Result<()>>,
     registration: Option<Registered>,
+    /// Changes of the APIService's availability, until `publish_availability` takes them.
+    availability: Option<mpsc::Receiver<Availability>>,
     leaving: CancellationToken,
     stop: CancellationToken,
 }
@@ -58,6 +63,7 @@ impl ExtensionApi {
         let mut api = Self {
             tasks: JoinSet::new(),
             registration: None,
+            availability: None,
             leaving: CancellationToken::new(),
             stop: CancellationToken::new(),
         };
@@ -164,7 +170,11 @@ impl ExtensionApi {
             mode,
             owner,
         };
-        let keeper = Arc::new(RegistrationKeeper::new(client, plan, FIELD_MANAGER));
+        let (changes, availability) = mpsc::channel(1);
+        self.availability = Some(availability);
+        let keeper = RegistrationKeeper::new(client, plan, FIELD_MANAGER)
+            .checking_availability(settings.unavailable_timeout, changes);
+        let keeper = Arc::new(keeper);
         let keeping = CancellationToken::new();
         let mut task = JoinSet::new();
         let (keep, cancel, ready) = (Arc::clone(&keeper), keeping.clone(), readiness.clone());
@@ -183,6 +193,21 @@ impl ExtensionApi {
             keeping,
             task,
         });
+    }
+
+    /// Publishes the availability of the registration, if there is one, as metrics and Events.
+    pub(super) fn publish_availability(
+        &mut self,
+        client: kube::Client,
+        identity: IdentitySettings,
+        metrics: AvailabilityMetrics,
+    ) {
+        if let Some(changes) = self.availability.take() {
+            let publishing = api_availability::publish(changes, client, identity, metrics);
+            self.spawn_until_stop(|stop| async move {
+                stop.run_until_cancelled(publishing).await;
+            });
+        }
     }
 
     /// Returns once a part has ended that should have gone on.

@@ -5,6 +5,7 @@
 //! minutes can be watched. [`control`] holds the actors and the reconcilers, [`extension_api`] what is
 //! served through the aggregator.
 
+pub(crate) mod api_availability;
 mod control;
 mod extension_api;
 
@@ -35,14 +36,18 @@ pub async fn run(settings: Settings, shutdown: CancellationToken) -> anyhow::Res
     let directory = DirectoryWriter::new();
     let directory_reader = directory.reader();
     let mut metrics = Metrics::register(&readiness, &directory_reader)?;
-    let client = reconcilers::own_client()
+    let client = reconcilers::own_client(settings.source.kubeconfig.as_deref())
         .await
-        .context("cannot tell how to reach the cluster; run in a Pod or set KUBECONFIG")?;
+        .context(
+            "cannot tell how to reach the cluster; run in a Pod, or use --kubeconfig or KUBECONFIG",
+        )?;
     let mut control = Control::start(&settings, client.clone(), directory, &mut metrics)?;
     let (registry, _) = metrics.registrar.finish();
     let last = CancellationToken::new();
     let mut servers = serve_beside(&settings, &readiness, registry, &last).await?;
-    let mut api = ExtensionApi::start(&settings.api, client, directory_reader, &readiness).await?;
+    let mut api =
+        ExtensionApi::start(&settings.api, client.clone(), directory_reader, &readiness).await?;
+    api.publish_availability(client, settings.identity.clone(), metrics.availability);
 
     let failed = tokio::select! {
         () = shutdown.cancelled() => None,

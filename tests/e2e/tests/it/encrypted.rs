@@ -53,8 +53,8 @@ fn private_key(stage: &Stage) -> String {
 }
 
 /// Decrypts a text with the real tool.
-fn decrypted(stage: &Stage, text: &str, key: &str) -> Value {
-    let folder = stage.logs().join("..").join("decrypted");
+pub(crate) fn decrypted(stage: &Stage, text: &str, key: &str) -> Value {
+    let folder = stage.logs().with_extension("decrypted");
     fs::create_dir_all(&folder).unwrap();
     let file = folder.join("database.sops.yaml");
     fs::write(&file, text).unwrap();

@@ -57,6 +57,7 @@ fn line(what: &str, measured: f64, goal: f64, unit: &str) {
 fn setting(program: &Path) -> Setting {
     Setting {
         control_plane: ControlPlane::builder(),
+        values: serde_json::json!({"git": {"pushInterval": "5s"}}),
         idle_timeout: format!("{}s", WINDOW.as_secs()),
         program: Some(PathBuf::from(program)),
         ..Setting::default()

@@ -70,6 +70,7 @@ fn measure(program: &Path, layout: Layout, documents: usize) -> Result<()> {
     }
     let setting = Setting {
         control_plane: ControlPlane::builder(),
+        values: serde_json::json!({"git": {"pushInterval": "5s"}}),
         seed: files.clone(),
         idle_timeout: "0s".to_owned(),
         program: Some(program.to_owned()),

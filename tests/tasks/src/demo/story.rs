@@ -97,7 +97,7 @@ pub(super) fn tell<C: Cluster>(
     let seed = tip(stage)?;
 
     heading("alice edits it in the cluster");
-    say("A commit window closes after 1 s of silence; pushes of a branch are at least 5 s apart.");
+    say("A commit window closes after 1 s of silence; pushes of a branch are at least 1 s apart.");
     let mut becomes = |edit: &dyn Fn() -> Result<()>| one_commit(stage, interrupt, edit);
     let edited_by_alice = becomes(&|| alice.edit("web", ALICES_EDIT))?;
 

@@ -72,7 +72,24 @@ fn it_installs_and_leaves_nothing_behind() {
     let cluster = Cluster::start();
     let kubectl = cluster.admin();
     let before = everything(&kubectl).unwrap();
-    cluster.install(&json!({}), &[]);
+    // From a package, with the kind of version that Flux gives a chart from a Git repository.
+    let workbench = testkit::Workbench::new("package").unwrap();
+    let version = "0.1.0+0123abcd";
+    let (source, destination) = (folder(), workbench.folder().to_str().unwrap());
+    let package = [
+        "package",
+        source.to_str().unwrap(),
+        "--version",
+        version,
+        "-d",
+        destination,
+    ];
+    let helm = Helm::new().unwrap();
+    helm.run(None, &package).unwrap();
+    let package = workbench.path(format!("gitops-reverser-{version}.tgz"));
+    let admin = cluster.control_plane.admin();
+    helm.install(admin, &package, &Release::default(), &json!({}), &[])
+        .unwrap();
     let installed = everything(&kubectl).unwrap();
     for object in [
         "Deployment gitops-reverser gitops-reverser",

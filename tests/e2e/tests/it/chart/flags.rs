@@ -9,7 +9,7 @@ use operator::flags::{self, Parsed};
 use serde_json::{Value, json};
 
 /// A value other than the default, and the argument that it must become.
-const REACHES: [(&str, &str, &str); 45] = [
+const REACHES: &[(&str, &str, &str)] = &[
     (
         "controllerManager.inClusterKubeProviders",
         r#"["team-a/own"]"#,
@@ -64,6 +64,12 @@ const REACHES: [(&str, &str, &str); 45] = [
         "git.refreshInterval",
         r#""1h30m""#,
         "--git-refresh-interval=1h30m",
+    ),
+    ("git.pushInterval", r#""30s""#, "--git-push-interval=30s"),
+    (
+        "apiservice.unavailableTimeout",
+        r#""2m""#,
+        "--api-unavailable-timeout=2m",
     ),
     ("git.callTimeout", r#""30s""#, "--git-call-timeout=30s"),
     ("git.cycleTimeout", r#""90s""#, "--git-cycle-timeout=90s"),
@@ -198,7 +204,7 @@ const REACHES: [(&str, &str, &str); 45] = [
 ];
 
 /// Values that shape objects and not the operator, or that ask for what is not built.
-const NO_FLAGS: [&str; 38] = [
+const NO_FLAGS: &[&str] = &[
     "affinity",
     "applierAccess",
     "attribution.auditRouteAnnotationKey",
@@ -243,7 +249,8 @@ const NO_FLAGS: [&str; 38] = [
 const IN_KUBERNETES_FORM: [&str; 3] = ["podSecurityContext", "resources", "securityContext"];
 
 /// Flags that the chart does not pass, because what they belong to is not built.
-const NOT_FROM_THE_CHART: [&str; 9] = [
+const NOT_FROM_THE_CHART: &[&str] = &[
+    "kubeconfig",
     "audit-cert-key",
     "audit-cert-name",
     "audit-cert-path",
@@ -267,7 +274,7 @@ fn parsed(chart: &RenderedChart) -> Parsed {
 /// Every value of the table in one tree.
 fn every_value() -> Value {
     let mut tree = json!({});
-    for (path, value, _) in REACHES {
+    for &(path, value, _) in REACHES {
         let mut place = &mut tree;
         for part in path.split('.') {
             place = &mut place[part];
@@ -305,7 +312,7 @@ fn the_default_values_ask_for_nothing_that_is_not_built() {
 #[test]
 fn every_value_reaches_its_flag_and_the_operator_reads_it() {
     let chart = rendered(&every_value());
-    for (path, _, argument) in REACHES {
+    for &(path, _, argument) in REACHES {
         assert!(
             chart.args.iter().any(|found| found == argument),
             "{path}: {:#?}",

@@ -43,8 +43,12 @@ impl Installation {
             "operator",
             &workbench,
             &chart,
-            &account.unwrap(),
-            &[],
+            // The flag wins over the environment.
+            &testkit::Kubeconfig::existing("/nonexistent"),
+            &[format!(
+                "--kubeconfig={}",
+                account.unwrap().path().display()
+            )],
         )
         .unwrap();
         wait::until_ok("the extension API is reachable", wait::GENEROUS, || {

@@ -1,0 +1,189 @@
+//! What an earlier release stored is read by this one: journal format 1 and the SOPS fingerprint.
+//!
+//! `data/formats-1` was written by the binary of that release and must never be edited. For a new format, copy the
+//! constant to a new name and run the test with `RECORD_WITH` set to the binary that writes the format.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use e2e::current::Scrape;
+use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, Setting, Stage, TEAM};
+use serde_json::{Value, json};
+use testkit::wait;
+
+use crate::encrypted::decrypted;
+
+const FIXTURE: &str = "data/formats-1";
+const KEY_SECRET: &str = "gitops-reverser-fingerprint-key";
+/// The journal is named after the uid of its GitBranch.
+const JOURNAL: &str = "journals/00000000-0000-4000-8000-000000000003";
+
+fn fixture(name: &str) -> PathBuf {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    root.join(FIXTURE).join(name)
+}
+
+/// Returns the age key pair, which exists for this test only: the recipient and the identity.
+fn age_key() -> (String, String) {
+    let text = fs::read_to_string(fixture("age-key.txt")).unwrap();
+    let (recipient, identity) = text.trim().split_once('\n').unwrap();
+    (recipient.replace("# public key: ", ""), identity.to_owned())
+}
+
+/// Prepares a mirror with the uids and the repository URL that the journal names. The cluster never has the private
+/// key, so only the fingerprint can show that a file is up to date.
+fn prepare(setting: &Setting) -> Stage {
+    let control_plane = setting.control_plane.clone().start().unwrap();
+    let mut stage = Stage::prepare(setting, control_plane).unwrap();
+    // The Git server's port differs in each run, so it acts as the proxy for a fixed name.
+    let proxy = format!("http://{}", stage.git.address());
+    stage.chart.env.insert("HTTP_PROXY".to_owned(), proxy);
+    let mirror = stage.mirror(setting, "http://git.example.test/platform.git");
+    for (number, mut object) in mirror.objects().into_iter().enumerate() {
+        let kind = object["kind"].as_str().unwrap().to_owned();
+        let plural = match kind.as_str() {
+            "GitProvider" => "gitproviders",
+            "GitBranch" => "gitbranches",
+            "GitTarget" => "gittargets",
+            "WatchRule" => {
+                let selector = json!({"matchLabels": {"mirrored": "true"}});
+                object["spec"]["rules"] = json!([{
+                    "apiGroups": [""], "resources": ["configmaps", "secrets"], "objectSelector": selector,
+                }]);
+                "watchrules"
+            }
+            _ => {
+                stage.admin.apply(&object.to_string()).unwrap();
+                continue;
+            }
+        };
+        if kind == "GitTarget" {
+            let age = json!({"enabled": true, "recipients": {"publicKeys": [age_key().0]}});
+            object["spec"]["encryption"] = json!({"age": age});
+        }
+        let metadata = &mut object["metadata"];
+        metadata["uid"] = json!(format!("00000000-0000-4000-8000-{number:012}"));
+        metadata["generation"] = json!(1);
+        metadata["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
+        let name = metadata["name"].as_str().unwrap();
+        let path = format!("configbutler.ai/{plural}/{TEAM}/{name}");
+        stage.control_plane.plant(&path, &object).unwrap();
+    }
+    stage
+}
+
+fn apply(stage: &Stage, kind: &str, name: &str, value: &str) {
+    let field = if kind == "Secret" {
+        "stringData"
+    } else {
+        "data"
+    };
+    let metadata = json!({"name": name, "namespace": TEAM, "labels": {"mirrored": "true"}});
+    let object =
+        json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, field: {"value": value}});
+    stage.admin.apply(&object.to_string()).unwrap();
+}
+
+/// Lets `binary` mirror four objects, accept three changes during a Git outage, and be killed.
+fn record(binary: PathBuf) {
+    let help = std::process::Command::new(&binary).arg("--help").output();
+    let help = String::from_utf8(help.unwrap().stdout).unwrap();
+    let mut stage = prepare(&Setting {
+        program: Some(binary),
+        idle_timeout: "0s".to_owned(),
+        ..Setting::default()
+    });
+    let is_known = |flag: &String| help.contains(flag.split('=').next().unwrap());
+    stage.chart.args.retain(is_known);
+    apply(&stage, "ConfigMap", "settings", "first");
+    apply(&stage, "ConfigMap", "obsolete", "first");
+    apply(&stage, "Secret", "stable", "first");
+    apply(&stage, "Secret", "rotated", "first");
+    stage.start_operator().unwrap();
+    stage.wait_current("demo").unwrap();
+    stage.git.stop();
+    apply(&stage, "ConfigMap", "settings", "journalled");
+    apply(&stage, "Secret", "rotated", "journalled");
+    let delete = ["delete", "configmap", "obsolete", "-n", TEAM];
+    stage.admin.run(&delete).unwrap();
+    wait::until("three writes in the journal", wait::GENEROUS, || {
+        let scrape = Scrape::of(stage.metrics_port).ok()?;
+        (scrape.sum("journal_writes_total", &["outcome=\"kept\""]) == 3.0).then_some(())
+    })
+    .unwrap();
+    stage.kill_operator();
+    fs::copy(stage.data_folder().join(JOURNAL), fixture("journal")).unwrap();
+    let paths = stage.repository.files("main").unwrap();
+    let files = paths.into_iter().map(|path| {
+        let text = stage.repository.file("main", &path).unwrap();
+        (path, Value::from(text))
+    });
+    let get = ["get", "secret", KEY_SECRET, "-n", OPERATOR_NAMESPACE];
+    let key = stage.admin.json(&get).unwrap();
+    let state = json!({"files": files.collect::<Value>(), "fingerprintKey": key["data"]});
+    fs::write(fixture("state.json"), format!("{state:#}\n")).unwrap();
+}
+
+#[test]
+fn an_old_journal_is_replayed_and_an_old_encrypted_file_causes_no_commit() {
+    if let Some(binary) = std::env::var_os("RECORD_WITH") {
+        record(binary.into());
+    }
+    let state: Value = serde_json::from_slice(&fs::read(fixture("state.json")).unwrap()).unwrap();
+    let files = state["files"].as_object().unwrap().iter();
+    let seed = files.map(|(path, text)| (path.clone(), text.as_str().unwrap().to_owned()));
+    let mut stage = prepare(&Setting {
+        seed: seed.collect(),
+        idle_timeout: "0s".to_owned(),
+        ..Setting::default()
+    });
+    let key = json!({
+        "apiVersion": "v1", "kind": "Secret", "data": state["fingerprintKey"],
+        "metadata": {"name": KEY_SECRET, "namespace": OPERATOR_NAMESPACE},
+    });
+    stage.admin.apply(&key.to_string()).unwrap();
+    // The cluster has moved on, so the value `journalled` and the deletion can only come from the journal.
+    apply(&stage, "ConfigMap", "settings", "latest");
+    apply(&stage, "Secret", "rotated", "latest");
+    apply(&stage, "Secret", "stable", "first");
+    let journal = stage.data_folder().join(JOURNAL);
+    fs::create_dir_all(journal.parent().unwrap()).unwrap();
+    fs::copy(fixture("journal"), journal).unwrap();
+    stage.start_operator().unwrap();
+    stage.wait_current("demo").unwrap();
+
+    let revisions = |file: &str| -> Vec<String> {
+        let path = format!("{FOLDER}/{TEAM}/{file}");
+        let log = ["log", "--reverse", "--format=%H", "main", "--", &path];
+        let commits = stage.repository.git(&log).unwrap();
+        // Empty for the commit that removes the file.
+        let text = |commit: &str| {
+            stage
+                .repository
+                .git(&["show", &format!("{commit}:{path}")])
+                .unwrap_or_default()
+        };
+        commits.lines().map(text).collect()
+    };
+    let settings = revisions("configmaps/settings.yaml");
+    let values: Vec<_> = settings
+        .iter()
+        .filter_map(|text| text.lines().last())
+        .collect();
+    assert_eq!(
+        values,
+        ["  value: first", "  value: journalled", "  value: latest"]
+    );
+    let obsolete = revisions("configmaps/obsolete.yaml");
+    assert!(
+        obsolete.len() == 2 && obsolete[1].is_empty(),
+        "{obsolete:?}"
+    );
+    let rotated = revisions("secrets/rotated.sops.yaml");
+    let plaintext = |text: &String| decrypted(&stage, text, &age_key().1)["data"]["value"].take();
+    let values: Vec<Value> = rotated.iter().map(plaintext).collect();
+    // In Base64: first, journalled, latest.
+    assert_eq!(values, ["Zmlyc3Q=", "am91cm5hbGxlZA==", "bGF0ZXN0"]);
+    assert_eq!(revisions("secrets/stable.sops.yaml").len(), 1);
+    stage.stop_operator().unwrap();
+}
