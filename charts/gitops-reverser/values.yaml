@@ -133,6 +133,7 @@ service:
   clusterIP: ""
   ports:
     api: 443
+    receiver: 80
     metrics: 8080
 
 servers:
@@ -163,7 +164,7 @@ servers:
       write: 30s
       idle: 60s
   receiver:
-    # -- Receive push notices of Git hosts. Not built yet and refused.
+    # -- Receive push notices of Git hosts, behind the Service RELEASE-receiver.
     enabled: false
     bindAddress: ":9292"
     port: 9292

@@ -2,7 +2,6 @@
 {{- define "gitops-reverser.validate" -}}
 {{- $notBuilt := dict
   "attribution.enabled" .Values.attribution.enabled
-  "servers.receiver.enabled" .Values.servers.receiver.enabled
   "servers.metrics.tls.enabled" .Values.servers.metrics.tls.enabled
   "applierAccess.flux" .Values.applierAccess.flux
   "applierAccess.argocd" .Values.applierAccess.argocd
@@ -26,6 +25,11 @@
 {{- end }}
 {{- if and (eq .Values.service.type "ExternalName") (not .Values.service.externalName) }}
 {{- fail "service.type=ExternalName needs service.externalName" }}
+{{- end }}
+{{- with .Values.servers.receiver }}
+{{- if and .enabled (not (hasSuffix (printf ":%d" (int .port)) .bindAddress)) }}
+{{- fail "servers.receiver.port must be the port of servers.receiver.bindAddress" }}
+{{- end }}
 {{- end }}
 {{- if .Values.quickstart.enabled }}
 {{- include "gitops-reverser.validateQuickstart" . }}

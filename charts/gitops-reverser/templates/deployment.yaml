@@ -75,6 +75,11 @@ spec:
               containerPort: {{ .Values.servers.healthProbe.port }}
               protocol: TCP
             {{- end }}
+            {{- if .Values.servers.receiver.enabled }}
+            - name: receiver
+              containerPort: {{ .Values.servers.receiver.port }}
+              protocol: TCP
+            {{- end }}
             {{- if include "gitops-reverser.listens" .Values.servers.metrics.bindAddress }}
             - name: metrics
               containerPort: {{ .Values.servers.metrics.port }}

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use board::IntakeState;
-use model::{Delivery, Snapshot};
+use board::{IntakeState, Reader};
+use machine::save::{Save, SaveStatuses};
+use model::{Delivery, Snapshot, Uid};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use crate::message::BranchMessage;
@@ -25,6 +26,7 @@ pub struct BranchHandle {
     pub(crate) inbox: mpsc::Sender<Envelope>,
     pub(crate) room: Arc<Semaphore>,
     pub(crate) intake: watch::Receiver<IntakeState>,
+    pub(crate) saves: Reader<SaveStatuses>,
     pub(crate) clock: Arc<dyn Clock>,
 }
 
@@ -42,6 +44,8 @@ pub(crate) struct Envelope {
 pub(crate) enum InboxItem {
     /// A change, which gets its number when it is taken.
     Delivery(Box<Delivery>),
+    /// A save, which is numbered like a change.
+    Save(Arc<Save>),
     /// A message for the machine.
     Message(BranchMessage),
     /// A new way to reach the remote, for the shell: it holds credentials, which the machine never sees.
@@ -90,6 +94,27 @@ impl BranchHandle {
             "payload goes through offer or snapshot"
         );
         self.send(InboxItem::Message(message), None, None).await
+    }
+
+    /// Hands over a save. [`saves`](Self::saves) shows what becomes of it.
+    ///
+    /// # Errors
+    /// Returns [`Closed`] when the branch writer has ended.
+    pub async fn save(&self, save: Save) -> Result<(), Closed> {
+        self.send(InboxItem::Save(Arc::new(save)), None, None).await
+    }
+
+    /// Returns the status of every save. The last one can still be read after the branch writer has ended.
+    pub fn saves(&self) -> Reader<SaveStatuses> {
+        self.saves.clone()
+    }
+
+    /// Drops a finished save once its outcome has been reported.
+    ///
+    /// # Errors
+    /// Returns [`Closed`] when the branch writer has ended.
+    pub async fn forget_save(&self, uid: Uid) -> Result<(), Closed> {
+        self.notify(BranchMessage::ForgetSave(uid)).await
     }
 
     /// Replaces the way to the remote, after a credential changed; the next cycle uses it.

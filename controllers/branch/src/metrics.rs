@@ -30,7 +30,7 @@ const COMMITS: FamilySpec<6> = FamilySpec {
         "author_kind",
         "message_source",
     ],
-    meaning: "Commits that were made, by who they are by and where their message comes from: live or reconcile, with _fallback \
+    meaning: "Commits that were made, by who they are by and where their message comes from: live, reconcile or commit_request, with _fallback \
               where a template failed and the built-in wording was used.",
     act: "Fallbacks grow: the log names what the template does. Unresolved authors that grow point at the audit delivery.",
 };
@@ -403,7 +403,7 @@ impl BranchMetrics {
     }
 
     /// Counts what one draft came to.
-    pub fn note_draft(&self, draft: &Draft, result: &DraftResult) {
+    pub fn note_draft(&self, draft: &Draft, result: &DraftResult, is_worded_by_save: bool) {
         let nothing_landed = match result {
             DraftResult::FolderRefused(_) => true,
             DraftResult::Suspended => false,
@@ -420,6 +420,8 @@ impl BranchMetrics {
         self.note_verdict(draft.target_key(), verdict);
         if let Some(write) = &verdict.write {
             let source = match (write.source, write.message_fell_back) {
+                (_, false) if is_worded_by_save => "commit_request",
+                (_, true) if is_worded_by_save => "commit_request_fallback",
                 (WriteSource::Live, false) => "live",
                 (WriteSource::Live, true) => "live_fallback",
                 (WriteSource::Resync, false) => "reconcile",

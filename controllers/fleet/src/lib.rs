@@ -20,7 +20,7 @@ mod supervisor;
 mod workers;
 
 pub use order::{
-    BranchOrder, BranchSigning, FleetGone, FleetHandle, MirrorOrder, RemoteFactory, SigningSource,
-    SourceOrder, TargetEncryption,
+    BranchOrder, BranchSigning, BranchWriter, FleetGone, FleetHandle, MirrorOrder, RemoteFactory,
+    SigningSource, SourceOrder, TargetEncryption,
 };
 pub use supervisor::{Fleet, Settings};

@@ -11,7 +11,7 @@ use model::{
     Collection, GitBranchKey, GitProviderKey, KubeProviderKey, Millis, Signature, TargetKey, Uid,
 };
 use source::{Connection, RuleDeclaration};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 /// Makes a new way to a remote. Called whenever a branch writer starts or its credential changes. When the token
@@ -106,6 +106,14 @@ impl PartialEq for TargetEncryption {
     }
 }
 
+/// A running branch writer.
+pub struct BranchWriter {
+    /// The branch that it writes.
+    pub branch: model::BranchName,
+    /// Its inbox.
+    pub handle: branch::BranchHandle,
+}
+
 /// Asks the fleet for something. Cloning is cheap.
 #[derive(Clone)]
 pub struct FleetHandle {
@@ -120,6 +128,8 @@ pub(crate) enum Command {
     Sign(GitBranchKey, Option<BranchSigning>),
     Protect(GitBranchKey, JournalKey),
     Refresh(GitBranchKey),
+    PushNotice(GitBranchKey),
+    WriterOf(TargetKey, oneshot::Sender<Option<BranchWriter>>),
     KeepSource(Box<SourceOrder>),
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
@@ -202,6 +212,24 @@ impl FleetHandle {
     /// Fails when the fleet has ended.
     pub async fn refresh(&self, key: &GitBranchKey) -> Result<(), FleetGone> {
         self.send(Command::Refresh(key.clone())).await
+    }
+
+    /// Tells a branch writer that its branch was pushed to.
+    ///
+    /// # Errors
+    /// Fails when the fleet has ended.
+    pub async fn push_notice(&self, key: &GitBranchKey) -> Result<(), FleetGone> {
+        self.send(Command::PushNotice(key.clone())).await
+    }
+
+    /// Returns the branch writer that mirrors a target, if one runs and has been told of the target.
+    ///
+    /// # Errors
+    /// Fails when the fleet has ended.
+    pub async fn writer_of(&self, target: &TargetKey) -> Result<Option<BranchWriter>, FleetGone> {
+        let (reply, answer) = oneshot::channel();
+        self.send(Command::WriterOf(target.clone(), reply)).await?;
+        answer.await.map_err(|_| FleetGone)
     }
 
     /// Keeps a source running while a target uses it. Another stamp replaces it.

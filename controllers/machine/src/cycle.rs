@@ -37,6 +37,9 @@ pub struct CycleRequest {
     pub pending: Vec<Arc<PendingWrite>>,
     /// Writes to decide, oldest first.
     pub drafts: Vec<Arc<Draft>>,
+    /// The saves that pending writes and drafts carry.
+    #[serde(default)]
+    pub saves: Vec<crate::save::SaveWrite>,
 }
 
 /// What one cycle came to.

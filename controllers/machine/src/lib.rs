@@ -12,4 +12,5 @@ pub mod journal;
 pub mod message;
 pub mod record;
 mod report;
+pub mod save;
 pub mod state;

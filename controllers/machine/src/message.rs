@@ -20,6 +20,9 @@ pub enum Event {
         deliveries: Vec<RecoveredDelivery>,
         /// Commits that were sent with some of them and whose fate is not known, in order.
         sent: Vec<Sent>,
+        /// The saves whose outcome was not reported, in order.
+        #[serde(default)]
+        saves: Vec<crate::save::AcceptedSave>,
     },
     /// A message that arrived at the given moment. What was due before it is done first.
     Received {
@@ -64,6 +67,10 @@ pub enum BranchMessage {
     CredentialChanged,
     /// Somebody says that the branch was pushed to.
     PushNotice,
+    /// A request to commit one author's window now.
+    Save(crate::save::AcceptedSave),
+    /// The outcome of this save has been reported and can be dropped.
+    ForgetSave(model::Uid),
     /// Look at the remote and at the folders again.
     Refresh,
     /// The branch is given up: publish or refuse what is left, then end.

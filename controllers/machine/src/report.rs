@@ -21,7 +21,7 @@ pub(crate) fn view(state: &BranchState) -> BranchView {
             parent: base.parent.clone(),
         }),
         foreign: state.foreign().cloned(),
-        window: state.open_window().map(window),
+        window: state.open_window().map(|open| window(state, open)),
         pending: pending(state),
         queued: state
             .drafts()
@@ -41,13 +41,13 @@ pub(crate) fn view(state: &BranchState) -> BranchView {
     }
 }
 
-fn window(window: &OpenWindow) -> WindowView {
+fn window(state: &BranchState, window: &OpenWindow) -> WindowView {
     WindowView {
         author: window.author().clone(),
         target: window.target().clone(),
         entries: window.entries(),
         opened_at: window.opened_at().wall,
-        closes_at: wall_at(window.opened_at(), window.closes_at()),
+        closes_at: wall_at(window.opened_at(), state.window_closes_at(window)),
     }
 }
 

@@ -32,6 +32,8 @@ pub struct Metrics {
     pub availability: AvailabilityMetrics,
     /// What branch writers count.
     pub branch: branch::metrics::Metrics,
+    /// What the push receiver counts.
+    pub receiver: receiver::Metrics,
     /// What sources count.
     pub source: source::Metrics,
 }
@@ -49,11 +51,13 @@ impl Metrics {
         own(&mut registrar, readiness.clone())?;
         let availability = AvailabilityMetrics::register(&mut registrar)?;
         let branch = branch::metrics::Metrics::register(&mut registrar, directory)?;
+        let receiver = receiver::Metrics::register(&mut registrar)?;
         let source = source::Metrics::register(&mut registrar, directory)?;
         Ok(Self {
             registrar,
             availability,
             branch,
+            receiver,
             source,
         })
     }

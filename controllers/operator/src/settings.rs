@@ -33,6 +33,8 @@ pub struct Settings {
     pub api: ApiSettings,
     /// Health and metrics.
     pub servers: ServerSettings,
+    /// How long a finished CommitRequest is kept.
+    pub commit_request_ttl: Duration,
     /// What was asked for and does not exist yet.
     pub not_built: Vec<NotBuilt>,
 }
@@ -106,6 +108,8 @@ pub struct ApiSettings {
 pub struct ServerSettings {
     /// Where probes are answered.
     pub health: Listen,
+    /// Where push notices are received.
+    pub receiver: Listen,
     /// Where metrics are served, in the open.
     pub metrics: Listen,
 }
@@ -125,7 +129,8 @@ impl Settings {
             source: source(&flags.source),
             git: git(&flags.git),
             api: api(&flags.api, &identity)?,
-            servers: servers(&flags.servers),
+            servers: servers(&flags.servers, &flags.ingress.receiver_bind_address),
+            commit_request_ttl: flags.saves.commit_request_ttl,
             identity,
             not_built,
         })
@@ -187,8 +192,9 @@ fn api(flags: &ApiFlags, identity: &IdentitySettings) -> Result<ApiSettings, mod
     })
 }
 
-fn servers(flags: &ServerFlags) -> ServerSettings {
+fn servers(flags: &ServerFlags, receiver: &Listen) -> ServerSettings {
     ServerSettings {
+        receiver: receiver.clone(),
         health: flags.health_probe_bind_address.clone(),
         metrics: flags.metrics_bind_address.clone(),
     }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use branch::HostLimiter;
-use crds::{ClusterWatchRule, GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
+use crds::{
+    ClusterWatchRule, GitBranch, GitProvider, GitReceiver, GitTarget, KubeProvider, WatchRule,
+};
 use fleet::FleetHandle;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use kube::runtime::reflector::Store;
@@ -14,6 +16,8 @@ use crate::claims::ClaimRegistry;
 use crate::events::EventRecorder;
 use crate::failure::Failure;
 use crate::fingerprint_key::FingerprintKeys;
+use crate::git_branch::push_notice::PushNotices;
+use crate::git_receiver::WebhookPaths;
 use crate::place::NamespacedName;
 use crate::routes::Wakes;
 use crate::settings::Settings;
@@ -27,6 +31,8 @@ pub(crate) struct Context {
     pub(crate) registry: ClaimRegistry,
     pub(crate) event_recorder: EventRecorder,
     pub(crate) wakes: Wakes,
+    pub(crate) webhook_paths: WebhookPaths,
+    pub(crate) push_notices: PushNotices,
     pub(crate) settings: Settings,
     pub(crate) fingerprint_key: FingerprintKeys,
     pub(crate) clock: Arc<dyn branch::Clock>,
@@ -38,6 +44,7 @@ pub(crate) struct Context {
 #[derive(Clone)]
 pub(crate) struct Stores {
     pub(crate) git_providers: Store<GitProvider>,
+    pub(crate) git_receivers: Store<GitReceiver>,
     pub(crate) git_branches: Store<GitBranch>,
     pub(crate) kube_providers: Store<KubeProvider>,
     pub(crate) git_targets: Store<GitTarget>,

@@ -35,6 +35,7 @@ mod status;
 
 mod git_branch;
 mod git_provider;
+mod git_receiver;
 pub mod git_target;
 mod kube_provider;
 mod watch_rule;
@@ -43,6 +44,7 @@ mod watch_rule;
 mod fixtures;
 mod run;
 
+pub use git_receiver::ReceiverBackend;
 pub use kube_access::{OwnClusterError, own_client};
 pub use run::{Reconcilers, Stop, describe_metrics};
 pub use settings::{KubeConfigPolicy, Settings};

@@ -75,6 +75,15 @@ pub(crate) fn register(registrar: &mut Registrar, stores: Stores) -> Result<(), 
                 status.map(|status| &*status.conditions),
             );
         }
+        for object in stores.git_receivers.state() {
+            let status = object.status.as_ref();
+            observe(
+                seen,
+                "GitReceiver",
+                object.as_ref(),
+                status.map(|status| &*status.conditions),
+            );
+        }
         for object in stores.git_branches.state() {
             let status = object.status.as_ref();
             observe(
@@ -174,6 +183,7 @@ mod tests {
         writer.apply_watcher_event(&Event::Apply(target));
         let stores = Stores {
             git_providers: reflector::store().0,
+            git_receivers: kube::runtime::reflector::store().0,
             git_branches: reflector::store().0,
             kube_providers: reflector::store().0,
             cluster_watch_rules: reflector::store().0,

@@ -18,6 +18,7 @@ use crate::{git_branch, git_provider, git_target, kube_provider, watch_rule};
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Wake {
     GitProvider(NamespacedName),
+    GitReceiver(NamespacedName),
     GitBranch(NamespacedName),
     KubeProvider(NamespacedName),
     GitTarget(NamespacedName),
@@ -40,6 +41,7 @@ impl Wake {
 #[derive(Debug, Clone)]
 pub(crate) struct Wakes {
     git_provider: mpsc::Sender<WakeUp>,
+    git_receiver: mpsc::Sender<WakeUp>,
     git_branch: mpsc::Sender<WakeUp>,
     kube_provider: mpsc::Sender<WakeUp>,
     cluster_watch_rule: mpsc::Sender<WakeUp<ObjectName>>,
@@ -51,6 +53,7 @@ pub(crate) struct Wakes {
 #[derive(Debug)]
 pub(crate) struct Inboxes {
     pub(crate) git_provider: mpsc::Receiver<WakeUp>,
+    pub(crate) git_receiver: mpsc::Receiver<WakeUp>,
     pub(crate) git_branch: mpsc::Receiver<WakeUp>,
     pub(crate) kube_provider: mpsc::Receiver<WakeUp>,
     pub(crate) cluster_watch_rule: mpsc::Receiver<WakeUp<ObjectName>>,
@@ -62,6 +65,7 @@ impl Wakes {
     /// Creates the two ends of every inbox.
     pub(crate) fn channels() -> (Self, Inboxes) {
         let (git_provider, git_provider_inbox) = kind::inbox();
+        let (git_receiver, git_receiver_inbox) = kind::inbox();
         let (git_branch, git_branch_inbox) = kind::inbox();
         let (kube_provider, kube_provider_inbox) = kind::inbox();
         let (cluster_watch_rule, cluster_watch_rule_inbox) = kind::inbox();
@@ -69,6 +73,7 @@ impl Wakes {
         let (watch_rule, watch_rule_inbox) = kind::inbox();
         let wakes = Self {
             git_provider,
+            git_receiver,
             git_branch,
             kube_provider,
             cluster_watch_rule,
@@ -77,6 +82,7 @@ impl Wakes {
         };
         let inboxes = Inboxes {
             git_provider: git_provider_inbox,
+            git_receiver: git_receiver_inbox,
             git_branch: git_branch_inbox,
             kube_provider: kube_provider_inbox,
             cluster_watch_rule: cluster_watch_rule_inbox,
@@ -90,6 +96,7 @@ impl Wakes {
     pub(crate) async fn send(&self, wake: Wake, within: Duration) {
         let (inbox, place) = match wake {
             Wake::GitProvider(place) => (&self.git_provider, place),
+            Wake::GitReceiver(place) => (&self.git_receiver, place),
             Wake::GitBranch(place) => (&self.git_branch, place),
             Wake::KubeProvider(place) => (&self.kube_provider, place),
             Wake::ClusterWatchRule(place) => {
@@ -241,6 +248,7 @@ mod tests {
         )));
         Stores {
             git_providers,
+            git_receivers: kube::runtime::reflector::store().0,
             git_branches,
             kube_providers,
             cluster_watch_rules: reflector::store().0,

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use board::metrics::{RegisterError, Registrar};
 use branch::{HostLimiter, Occurrence};
-use crds::{ClusterWatchRule, GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
+use crds::{
+    ClusterWatchRule, GitBranch, GitProvider, GitReceiver, GitTarget, KubeProvider, WatchRule,
+};
 use fleet::FleetHandle;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Namespace;
@@ -23,6 +25,8 @@ use crate::context::{Context, Stores};
 use crate::events::{EventRecorder, EventWriter};
 use crate::fingerprint_key::FingerprintKeys;
 use crate::follow::{self, Change};
+use crate::git_branch::push_notice::PushNotices;
+use crate::git_receiver::{self, ReceiverBackend, WebhookPaths};
 use crate::kind;
 use crate::metrics::DroppedEvents;
 use crate::routes::{self, Inboxes, Wake, Wakes};
@@ -64,6 +68,7 @@ pub fn describe_metrics(registrar: &mut Registrar) -> Result<(), RegisterError> 
 /// The writing ends of the stores.
 struct Writers {
     git_providers: Writer<GitProvider>,
+    git_receivers: Writer<GitReceiver>,
     git_branches: Writer<GitBranch>,
     kube_providers: Writer<KubeProvider>,
     cluster_watch_rules: Writer<ClusterWatchRule>,
@@ -108,6 +113,8 @@ impl Reconcilers {
             registry,
             event_recorder,
             wakes,
+            webhook_paths: WebhookPaths::default(),
+            push_notices: PushNotices::default(),
             settings,
             fingerprint_key: FingerprintKeys::default(),
             clock,
@@ -120,6 +127,11 @@ impl Reconcilers {
             questions,
             events,
         })
+    }
+
+    /// Returns what the push receiver needs in order to verify and route deliveries.
+    pub fn receiver_backend(&self) -> ReceiverBackend {
+        ReceiverBackend(Arc::clone(&self.context))
     }
 
     /// Runs until both tokens are cancelled, or until a part of it ends, which none does by itself.
@@ -169,6 +181,7 @@ impl Reconcilers {
 
 fn stores() -> (Stores, Writers) {
     let (git_providers, git_providers_writer) = reflector::store();
+    let (git_receivers, git_receivers_writer) = reflector::store();
     let (git_branches, git_branches_writer) = reflector::store();
     let (kube_providers, kube_providers_writer) = reflector::store();
     let (cluster_watch_rules, cluster_watch_rules_writer) = reflector::store();
@@ -177,6 +190,7 @@ fn stores() -> (Stores, Writers) {
     let (namespaces, namespaces_writer) = reflector::store();
     let stores = Stores {
         git_providers,
+        git_receivers,
         git_branches,
         kube_providers,
         cluster_watch_rules,
@@ -186,6 +200,7 @@ fn stores() -> (Stores, Writers) {
     };
     let writers = Writers {
         git_providers: git_providers_writer,
+        git_receivers: git_receivers_writer,
         git_branches: git_branches_writer,
         kube_providers: kube_providers_writer,
         cluster_watch_rules: cluster_watch_rules_writer,
@@ -198,6 +213,9 @@ fn stores() -> (Stores, Writers) {
 
 fn follow_everything(tasks: &mut JoinSet<()>, context: &Arc<Context>, writers: Writers) {
     follow(tasks, context, writers.git_providers, routes::git_provider);
+    follow(tasks, context, writers.git_receivers, |change, _| {
+        git_receiver::on_change(change)
+    });
     follow(tasks, context, writers.git_branches, routes::git_branch);
     follow(
         tasks,
@@ -254,6 +272,7 @@ async fn reconcile_everything(
         return;
     }
     let git_providers = Arc::new(git_provider::GitProviders(Arc::clone(&context)));
+    let git_receivers = Arc::new(git_receiver::GitReceivers(Arc::clone(&context)));
     let git_branches = Arc::new(git_branch::GitBranches(Arc::clone(&context)));
     let kube_providers = Arc::new(kube_provider::KubeProviders(Arc::clone(&context)));
     let cluster_rules = Arc::new(watch_rule::ClusterWatchRules(Arc::clone(&context)));
@@ -261,6 +280,7 @@ async fn reconcile_everything(
     let watch_rules = Arc::new(watch_rule::WatchRules(context));
     tokio::join!(
         kind::run(git_providers, inboxes.git_provider, shutdown.clone()),
+        kind::run(git_receivers, inboxes.git_receiver, shutdown.clone()),
         kind::run(git_branches, inboxes.git_branch, shutdown.clone()),
         kind::run(kube_providers, inboxes.kube_provider, shutdown.clone()),
         kind::run(cluster_rules, inboxes.cluster_watch_rule, shutdown.clone()),
@@ -288,6 +308,7 @@ async fn complete(stores: &Stores) -> bool {
     use futures::FutureExt;
     let all = [
         stores.git_providers.wait_until_ready().boxed(),
+        stores.git_receivers.wait_until_ready().boxed(),
         stores.git_branches.wait_until_ready().boxed(),
         stores.kube_providers.wait_until_ready().boxed(),
         stores.cluster_watch_rules.wait_until_ready().boxed(),

@@ -21,6 +21,10 @@ pub struct Settings {
     pub sensitivity: Sensitivity,
     /// Whether a credential may travel over plain HTTP.
     pub allow_git_http: bool,
+    /// Whether the push receiver listens.
+    pub receiver_enabled: bool,
+    /// How long a finished CommitRequest is kept; zero keeps it for ever.
+    pub commit_request_ttl: Duration,
     /// The ConfigMap of the operator's namespace with host keys for providers that bring none.
     pub default_known_hosts: Option<ObjectName>,
     /// Whether an SSH host is reached when no host key is given anywhere.

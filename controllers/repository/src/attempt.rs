@@ -95,6 +95,19 @@ impl Attempt {
         self.add(edits, text, Some(key))
     }
 
+    /// Adds a commit that changes nothing, signed if there is a key.
+    ///
+    /// # Errors
+    /// Fails as [`commit_signed`](Self::commit_signed) does.
+    pub fn commit_empty(
+        &mut self,
+        text: &CommitText,
+        key: Option<&SigningKey>,
+    ) -> Result<CommitId, StoreError> {
+        let tip = store::add_empty_commit(&mut self.objects, self.tip.as_ref(), text, key)?;
+        Ok(self.tip.insert(tip).clone())
+    }
+
     fn add(
         &mut self,
         edits: &[TreeEdit],

@@ -103,9 +103,11 @@ impl Cycle<'_> {
         outcome: Outcome,
     ) -> Result<Option<PendingWrite>, (CommitError, FolderPath)> {
         let objects = changed(&outcome);
-        let message = message(draft, &target, &objects);
+        let save = self.save_of(draft.id).map(|save| &save.accepted.save);
+        let requested = save.and_then(|save| save.message.as_deref());
+        let message = message(draft, &target, &objects, requested);
         let author = draft.author();
-        let commit = self.commit(&message.text, &author, draft.closed_at, &outcome.edits);
+        let commit = self.commit_plan(draft.id, &message.text, &author, draft.closed_at, &outcome);
         let Some(commit) = commit.map_err(|error| (error, target.folder.clone()))? else {
             return Ok(None);
         };
@@ -243,18 +245,27 @@ pub(super) fn tree_edit(edit: &FileEdit) -> TreeEdit {
 }
 
 /// Words the commit. Only what it changes is named: a refused object is not in it.
-fn message(draft: &Draft, target: &TargetConfig, changed: &[ResourceId]) -> Message {
+fn message(
+    draft: &Draft,
+    target: &TargetConfig,
+    changed: &[ResourceId],
+    requested: Option<&str>,
+) -> Message {
     match &draft.kind {
         DraftKind::Window { author, entries } => {
             let named: Vec<_> = entries
                 .iter()
                 .filter(|entry| changed.contains(entry.object_id()))
                 .collect();
-            target.wording.live(LiveCommit {
+            let commit = LiveCommit {
                 author,
                 target: &target.key.name,
                 entries: &named,
-            })
+            };
+            match requested {
+                Some(message) => target.wording.request(commit, message),
+                None => target.wording.live(commit),
+            }
         }
         DraftKind::Resync(snapshot) => target.wording.reconcile(ReconcileCommit {
             target: &target.key.name,

@@ -12,6 +12,7 @@ mod keep;
 mod order;
 mod projection;
 mod publish;
+mod saves;
 pub(crate) mod tally;
 
 pub use git_context::{Catalogs, GitContext, Keyring, Ledger, LedgerClosed};

@@ -84,6 +84,7 @@ impl Cycle<'_> {
             || self.request.ls_remote
             || !self.request.unanswered.is_empty()
             || !self.request.doubtful.is_empty()
+            || self.has_undecided_save()
             || self.git.base_commit.is_none();
         if needs_ls_remote {
             self.ls_remote()?;

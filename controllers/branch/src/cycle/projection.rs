@@ -120,11 +120,12 @@ impl Cycle<'_> {
         } else {
             outcome.folder.issues().to_vec()
         };
-        let commit = match self.commit(
+        let commit = match self.commit_plan(
+            write.id,
             &write.message,
             &write.author,
             write.closed_at,
-            &outcome.edits,
+            &outcome,
         ) {
             Ok(commit) => commit,
             Err(CommitError::Store(error)) => return self.replay_nowhere(write, &error),
@@ -315,6 +316,17 @@ impl Cycle<'_> {
         if edits.is_empty() {
             return Ok(None);
         }
+        self.add_commit(message, author, closed_at, Some(edits))
+    }
+
+    /// Makes a commit of edits, or an empty one for `None`.
+    pub(super) fn add_commit(
+        &mut self,
+        message: &str,
+        author: &Author,
+        closed_at: Now,
+        edits: Option<&[TreeEdit]>,
+    ) -> Result<Option<CommitId>, CommitError> {
         let signing = self.signing()?;
         let maker = self.maker()?;
         let Some(projection) = self.git.projection.as_mut() else {
@@ -327,6 +339,11 @@ impl Cycle<'_> {
             author: author.signature(&committer),
             committer,
             time_ms: closed_at.wall,
+        };
+        let Some(edits) = edits else {
+            return Ok(Some(
+                projection.attempt.commit_empty(&text, signing.as_deref())?,
+            ));
         };
         let commit = match signing {
             None => projection.attempt.commit(edits, &text),

@@ -179,6 +179,7 @@ impl Cycle<'_> {
         for write in &self.pending {
             numbers.extend(&write.numbers);
         }
+        let saves = self.sent_saves(&mut numbers);
         let Some(ledger) = self.git.ledger.as_ref().filter(|_| !numbers.is_empty()) else {
             return Ok(());
         };
@@ -186,6 +187,7 @@ impl Cycle<'_> {
             commit: commit.clone(),
             on: on.cloned(),
             numbers,
+            saves,
         };
         ledger.note(&sent).map_err(|closed| CycleError {
             kind: PublicationErrorKind::Unreachable,

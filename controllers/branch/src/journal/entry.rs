@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 
+use machine::save::AcceptedSave;
 use model::{Change, Delivery, FolderPath, Millis};
 use rand::Rng as _;
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,7 @@ const ACCEPTED: u8 = 2;
 const ACCEPTED_ENCRYPTED: u8 = 3;
 const SENT: u8 = 4;
 const SETTLED: u8 = 5;
+const SAVE: u8 = 6;
 
 /// The version of the format. Another one is not read.
 pub(super) const VERSION: u32 = 1;
@@ -34,6 +36,7 @@ pub(super) struct Header<'a> {
 pub(super) enum Record {
     Header(Header<'static>),
     Accepted(Box<RecoveredDelivery>),
+    Save(AcceptedSave),
     Sent(Sent),
     Settled(Settled),
     /// Its content cannot be decrypted.
@@ -81,6 +84,7 @@ pub(super) fn encode(entry: &Entry<'_>, key: Option<&JournalKey>) -> Option<(u8,
             let encrypted = key?.encrypt(&plain, &place, &mut random);
             Some((ACCEPTED_ENCRYPTED, [place.as_slice(), &encrypted].concat()))
         }
+        Entry::Save(save) => Some((SAVE, json(save))),
         Entry::Sent(sent) => Some((SENT, json(sent))),
         Entry::Settled(settled) => Some((SETTLED, json(settled))),
     }
@@ -92,6 +96,7 @@ pub(super) fn decode(kind: u8, bytes: &[u8], key: Option<&JournalKey>) -> Record
         OWNER => serde_json::from_slice(bytes).ok().map(Record::Header),
         ACCEPTED => serde_json::from_slice(bytes).ok().map(Record::Accepted),
         ACCEPTED_ENCRYPTED => unlock(bytes, key),
+        SAVE => serde_json::from_slice(bytes).ok().map(Record::Save),
         SENT => serde_json::from_slice(bytes).ok().map(Record::Sent),
         SETTLED => serde_json::from_slice(bytes).ok().map(Record::Settled),
         _ => None,

@@ -70,7 +70,7 @@ impl Left {
                     accepted.insert(number);
                 }
                 Record::Settled(record) => settled.extend(record.numbers.iter()),
-                Record::Sent(_) | Record::Unreadable => {}
+                Record::Save(_) | Record::Sent(_) | Record::Unreadable => {}
             }
         }
         let unsettled = accepted.difference(&settled).count();
@@ -232,6 +232,10 @@ impl FileJournal {
             .retain(|one| self.live.contains_key(&one.number));
         // A file that was cut as the machine failed may hold older records behind newer ones.
         recovered.deliveries.sort_by_key(|one| one.number);
+        recovered
+            .saves
+            .retain(|one| self.live.contains_key(&one.number));
+        recovered.saves.sort_by_key(|one| one.number);
         self.forget_sent();
         recovered.sent.clone_from(&self.sent);
         // So that it can be cut on a disk that has no room for its successor.
@@ -285,6 +289,16 @@ impl FileJournal {
                     recovered.deliveries.push(*delivery);
                 }
             }
+            Record::Save(save) => {
+                recovered.next = recovered.next.max(save.number.next());
+                if !self.live.contains_key(&save.number) {
+                    self.keep(
+                        save.number,
+                        as_u64(frame.span.start)..as_u64(frame.span.end),
+                    );
+                    recovered.saves.push(save);
+                }
+            }
             // What was sent or settled may never have been written down, and its number must not be given again.
             Record::Sent(sent) => {
                 recovered.next = recovered.next.max(sent.numbers.after_last());
@@ -326,7 +340,7 @@ impl FileJournal {
     fn follow(&mut self, entries: &[Entry<'_>]) {
         for entry in entries {
             match entry {
-                Entry::Accepted { .. } => {}
+                Entry::Accepted { .. } | Entry::Save(_) => {}
                 Entry::Sent(sent) => self.sent.push(Sent::clone(sent)),
                 Entry::Settled(settled) => self.settle(&settled.numbers),
             }
@@ -494,6 +508,9 @@ impl Journal for FileJournal {
                 None => appended.unkeyed += 1,
             }
             let end = self.end + as_u64(bytes.len());
+            if let Entry::Save(save) = entry {
+                written.push((save.number, start..end));
+            }
             if let (Entry::Accepted { number, .. }, true) = (entry, start < end) {
                 appended.kept += 1;
                 written.push((*number, start..end));

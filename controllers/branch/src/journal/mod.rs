@@ -19,6 +19,7 @@ mod tests;
 use std::io;
 use std::path::PathBuf;
 
+use machine::save::AcceptedSave;
 use model::{Delivery, FolderPath, Millis};
 
 pub use file::{FileJournal, Left, Owner};
@@ -72,6 +73,8 @@ pub enum Entry<'a> {
         /// The write.
         delivery: &'a Delivery,
     },
+    /// A save is accepted.
+    Save(&'a AcceptedSave),
     /// A commit is about to be sent.
     Sent(&'a Sent),
     /// Writes need nothing more.
@@ -101,6 +104,8 @@ pub struct Appended {
 pub struct Recovered {
     /// Accepted writes that are not settled, in order.
     pub deliveries: Vec<RecoveredDelivery>,
+    /// Accepted saves that are not settled, in order.
+    pub saves: Vec<AcceptedSave>,
     /// Commits that were sent with some of them, and whose fate is not known, in order.
     pub sent: Vec<Sent>,
     /// The first number that was never given.

@@ -102,6 +102,7 @@ fn send(journal: &mut FileJournal, commit: char, numbers: impl IntoIterator<Item
     let sent = Sent {
         commit: model::CommitId::new(commit.to_string().repeat(40)).unwrap(),
         on: None,
+        saves: Vec::new(),
         numbers: numbers.into_iter().map(DeliveryNumber).collect(),
     };
     let entry = Entry::Sent(&sent);

@@ -43,8 +43,19 @@ impl From<Event> for Batch {
 
 impl Batch {
     pub(super) fn has_deliveries(&self) -> bool {
-        !self.folders.is_empty()
+        !self.folders.is_empty() || saves(&self.events).next().is_some()
     }
+}
+
+/// Returns the journal entries of the saves among the events.
+fn saves(events: &[Event]) -> impl Iterator<Item = Entry<'_>> {
+    events.iter().filter_map(|event| match event {
+        Event::Received {
+            message: BranchMessage::Save(save),
+            ..
+        } => Some(Entry::Save(save)),
+        _ => None,
+    })
 }
 
 /// A push that the Git job is about to make. It waits for the answer.
@@ -179,7 +190,7 @@ impl JournalWriter {
         if let Some(trouble) = recovered.trouble {
             self.fail(&trouble);
         }
-        if recovered.deliveries.is_empty() {
+        if recovered.deliveries.is_empty() && recovered.saves.is_empty() {
             return None;
         }
         let (writes, pushes) = (recovered.deliveries.len(), recovered.sent.len());
@@ -187,6 +198,7 @@ impl JournalWriter {
         Some(Event::Recovered {
             deliveries: recovered.deliveries,
             sent: recovered.sent,
+            saves: recovered.saves,
         })
     }
 
@@ -368,6 +380,7 @@ impl Work {
         // What is settled first, so that a record of a push never stands before the end of the one before it.
         let mut entries: Vec<_> = self.settled.iter().map(Entry::Settled).collect();
         entries.extend(self.accepted());
+        entries.extend(saves(&self.events));
         entries.extend(self.sent.iter().map(Entry::Sent));
         let result = self.append(journal.as_mut(), &entries);
         if result.is_err() {
@@ -386,7 +399,9 @@ impl Work {
         if entries.is_empty() {
             return Ok(Appended::default());
         }
-        let somebody_waits = !self.folders.is_empty() || !self.sent.is_empty();
+        let somebody_waits = !self.folders.is_empty()
+            || !self.sent.is_empty()
+            || saves(&self.events).next().is_some();
         let durability = if somebody_waits {
             Durability::Synced
         } else {

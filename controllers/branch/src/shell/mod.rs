@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use board::{BranchView, IntakeState, Publisher, Reader};
+use machine::save::{AcceptedSave, SaveStatuses};
 use model::{Millis, Now, Sensitivity};
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 use tokio::task::JoinError;
@@ -77,6 +78,7 @@ pub struct BranchActor {
     journal_writer: JournalWriter,
     intake: watch::Sender<IntakeState>,
     publisher: Publisher<BranchView>,
+    saves: Publisher<SaveStatuses>,
     clock: Arc<dyn Clock>,
     occurrences: mpsc::Sender<Occurrence>,
     metrics: BranchMetrics,
@@ -154,10 +156,12 @@ impl BranchActor {
         let (intake, intake_reader) = watch::channel(IntakeState::Open);
         let publisher = Publisher::new(state.view());
         let reader = publisher.reader();
+        let saves = Publisher::new(SaveStatuses::new());
         let handle = BranchHandle {
             inbox: sender,
             room: Arc::new(Semaphore::new(PAYLOAD_CAPACITY)),
             intake: intake_reader,
+            saves: saves.reader(),
             clock: Arc::clone(&around.clock),
         };
         let actor = Self {
@@ -171,6 +175,7 @@ impl BranchActor {
             journal_writer,
             intake,
             publisher,
+            saves,
             clock: around.clock,
             occurrences: around.occurrences,
             metrics: around.metrics,
@@ -330,6 +335,11 @@ impl BranchActor {
                 let delivery = *delivery;
                 BranchMessage::Deliver(Box::new(Accepted { number, delivery }))
             }
+            InboxItem::Save(save) => BranchMessage::Save(AcceptedSave {
+                number: self.journal_writer.number(),
+                arrived: arrived.wall,
+                save,
+            }),
             InboxItem::Message(message) => message,
             InboxItem::Remote(remote) => {
                 self.next_remote = Some(remote);
@@ -387,6 +397,7 @@ impl BranchActor {
         let mut view = self.state.view();
         view.journal = self.journal_writer.state().clone();
         self.publisher.set(view);
+        self.saves.set(self.state.save_statuses());
     }
 
     fn request_permit(&mut self) {
@@ -419,6 +430,9 @@ impl BranchActor {
             let may_push =
                 request.publish && !(request.drafts.is_empty() && request.pending.is_empty());
             let (drafts, pending) = (request.drafts.clone(), request.pending.clone());
+            let saves = request.saves.iter();
+            let worded = saves.filter(|save| save.accepted.save.message.is_some());
+            let worded_by_save: Vec<_> = worded.map(|save| save.write).collect();
             let outcome = git_context.run(request);
             metrics.note_cycle(&outcome, may_push, started.elapsed());
             for replay in &outcome.replayed {
@@ -428,7 +442,7 @@ impl BranchActor {
             }
             for decided in &outcome.drafts {
                 if let Some(draft) = drafts.iter().find(|draft| draft.id == decided.id) {
-                    metrics.note_draft(draft, &decided.result);
+                    metrics.note_draft(draft, &decided.result, worded_by_save.contains(&draft.id));
                 }
             }
             (git_context, outcome)

@@ -22,7 +22,9 @@ use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::order::{BranchOrder, BranchSigning, Command, FleetHandle, MirrorOrder, SourceOrder};
+use crate::order::{
+    BranchOrder, BranchSigning, BranchWriter, Command, FleetHandle, MirrorOrder, SourceOrder,
+};
 use crate::placement::{Due, Incarnation, Placements};
 use crate::restarts::{ActorKey, Restarts};
 use crate::workers::{BranchSlot, Lookups, SourceSlot, enlist_branch, enlist_source};
@@ -132,6 +134,21 @@ impl Fleet {
             Command::RetireBranch(key) => self.retire_branch(&key).await,
             Command::Protect(key, journal_key) => self.protect(&key, journal_key),
             Command::Sign(key, signing) => self.sign(&key, signing).await,
+            Command::PushNotice(key) => {
+                if let Some(slot) = self.branches.get(&key) {
+                    let _gone = slot.handle.notify(BranchMessage::PushNotice).await;
+                }
+            }
+            Command::WriterOf(target, reply) => {
+                let placement = self.placements.get(&target);
+                let slot =
+                    placement.and_then(|placement| self.branches.get(&placement.order.branch));
+                let _gone =
+                    reply.send(slot.filter(|slot| !slot.retiring).map(|slot| BranchWriter {
+                        branch: slot.order.identity.branch.clone(),
+                        handle: slot.handle.clone(),
+                    }));
+            }
             Command::Refresh(key) => {
                 if let Some(slot) = self.branches.get(&key) {
                     let _gone = slot.handle.notify(BranchMessage::Refresh).await;

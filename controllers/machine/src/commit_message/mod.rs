@@ -135,14 +135,20 @@ impl MessageTemplates {
     /// Words a commit of one author's changes.
     pub fn live(&self, commit: LiveCommit<'_>) -> Message {
         let built_in = || defaults::live(commit.entries);
-        word(self.live.as_deref(), built_in, || {
-            let author = match commit.author {
-                Author::Actor(identity) => identity.username.as_str(),
-                Author::Operator | Author::Unresolved => "",
-            };
-            let entries = commit.entries.iter().map(|entry| Entry::of(entry));
-            Live::new(author, commit.target, entries.collect(), "").into_value()
-        })
+        word(self.live.as_deref(), built_in, || live_context(commit, ""))
+    }
+
+    /// Words the commit of a save: its message verbatim, or framed by the request template.
+    pub fn request(&self, commit: LiveCommit<'_>, message: &str) -> Message {
+        let context = || live_context(commit, message);
+        let worded = word(self.request.as_deref(), || message.to_owned(), context);
+        if worded.text.contains(message) {
+            return worded;
+        }
+        Message {
+            text: message.to_owned(),
+            fell_back: Some("it leaves out the request's message for this commit".to_owned()),
+        }
     }
 
     /// Words a commit of a snapshot.
@@ -162,6 +168,15 @@ impl MessageTemplates {
 }
 
 type Validator = fn(&'static str, &Template) -> Result<(), TemplateProblem>;
+
+fn live_context(commit: LiveCommit<'_>, request_message: &str) -> Value {
+    let author = match commit.author {
+        Author::Actor(identity) => identity.username.as_str(),
+        Author::Operator | Author::Unresolved => "",
+    };
+    let entries = commit.entries.iter().map(|entry| Entry::of(entry));
+    Live::new(author, commit.target, entries.collect(), request_message).into_value()
+}
 
 fn word(
     template: Option<&Template>,

@@ -16,6 +16,9 @@ pub struct Sent {
     pub on: Option<CommitId>,
     /// The writes that are in it and in the commits sent along with it.
     pub numbers: Numbers,
+    /// The saves among them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub saves: Vec<crate::save::SentSave>,
 }
 
 /// Writes that need nothing more.

@@ -9,6 +9,7 @@ mod outcome;
 mod permit;
 mod recovery;
 mod retry;
+mod saves;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -110,6 +111,7 @@ pub struct BranchState {
     intake: IntakeState,
     /// What an earlier writer left.
     recovery: Recovery,
+    saves: saves::Saves,
     /// Accepted writes that need nothing more since this step began.
     settled: Vec<Settled>,
     /// Accepted changes that were let go in this step.
@@ -156,6 +158,7 @@ impl BranchState {
             last_push: None,
             intake: IntakeState::Open,
             recovery: Recovery::default(),
+            saves: saves::Saves::default(),
             settled: Vec::new(),
             dropped: Vec::new(),
             stopping: None,
@@ -167,7 +170,14 @@ impl BranchState {
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
         match event {
-            Event::Recovered { deliveries, sent } => self.recovery.begin(now, deliveries, sent),
+            Event::Recovered {
+                deliveries,
+                sent,
+                saves,
+            } => {
+                self.recovery.begin(now, deliveries, sent);
+                self.saves.recover(now, saves);
+            }
             Event::Received { arrived, message } => {
                 self.close_window_if_due(arrived);
                 if let Some(message) = self.recovery.hold_back(arrived, message) {
@@ -183,6 +193,7 @@ impl BranchState {
         self.close_window_if_due(now);
         self.close_window_if_full(now);
         self.stop_waiting_if_due(now);
+        self.tidy_saves(now);
         self.settle_intake();
         if !self.settled.is_empty() {
             effects.push(Effect::Settle(std::mem::take(&mut self.settled)));
@@ -199,7 +210,10 @@ impl BranchState {
         if self.stopped {
             return None;
         }
-        let window = self.window.as_ref().map(OpenWindow::closes_at);
+        let window = self
+            .window
+            .as_ref()
+            .map(|window| self.window_closes_at(window));
         let cycle = match self.cycle {
             CycleState::Rests => self.next_cycle_at(),
             CycleState::Waits { .. } | CycleState::Runs => self.cycle.report_at(),
@@ -210,7 +224,7 @@ impl BranchState {
             .filter(|stopping| self.cycle != CycleState::Runs && !self.waits_insisting(*stopping))
             .map(|stopping| stopping.give_up_at);
         let waiting = self.recovery.waits_until();
-        [window, cycle, give_up, waiting]
+        [window, cycle, give_up, waiting, self.saves.next_deadline()]
             .into_iter()
             .flatten()
             .min()
@@ -270,8 +284,12 @@ impl BranchState {
             }
             BranchMessage::UseCommitter(committer) => self.committer = committer,
             BranchMessage::CredentialChanged => self.try_at_once(now),
+            BranchMessage::Save(accepted) => self.take_save(now, accepted),
+            BranchMessage::ForgetSave(uid) => self.forget_save(&uid),
             BranchMessage::PushNotice => {
-                self.close_window(now);
+                if !self.saves.holds_window() {
+                    self.close_window(now);
+                }
                 self.ls_remote_wanted = true;
             }
             BranchMessage::Refresh => self.ls_remote_wanted = true,
@@ -361,6 +379,7 @@ impl BranchState {
             targets: self.targets.configs(),
             pending: self.pending.iter().cloned().collect(),
             drafts: self.drafts.iter().cloned().collect(),
+            saves: self.saves.writes(),
         };
         self.ls_remote_wanted = false;
         self.cycle = CycleState::Runs;
@@ -387,6 +406,9 @@ impl BranchState {
             || (!stopping.insist && retry_at >= Some(stopping.give_up_at));
         if unpublished == 0 || out_of_time || is_hopeless {
             self.stopped = true;
+            if stopping.insist {
+                self.give_up_saves(now, effects);
+            }
             effects.push(Effect::Stopped { unpublished });
         }
     }

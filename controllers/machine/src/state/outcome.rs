@@ -25,6 +25,7 @@ impl BranchState {
         effects: &mut Vec<Effect>,
     ) {
         self.cycle = CycleState::Rests;
+        self.saves.note_refusals(&outcome);
         if let Some(proved) = outcome.base {
             self.take_base(now, proved);
         }
@@ -308,6 +309,7 @@ impl BranchState {
         {
             if let Some(write) = self.pending.pop_front() {
                 self.settle(write.numbers.clone(), Settlement::Published);
+                self.save_published(now, &write);
                 self.advance_published(&write);
                 self.note_commit(&write.target.key, &write.commit);
                 effects.push(Effect::Announce(Box::new(self.announce(&write))));

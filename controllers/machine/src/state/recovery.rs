@@ -115,9 +115,11 @@ impl Recovery {
             | BranchMessage::CredentialChanged
             | BranchMessage::Refresh
             | BranchMessage::PushNotice
+            | BranchMessage::ForgetSave(_)
             | BranchMessage::Retire => Some(message),
             BranchMessage::Deliver(_)
             | BranchMessage::Snapshot(_)
+            | BranchMessage::Save(_)
             | BranchMessage::ConfigureTarget(_)
             | BranchMessage::WithdrawTarget(_)
             | BranchMessage::ForgetCollection { .. } => {
@@ -210,6 +212,7 @@ impl BranchState {
         for sent in std::mem::take(&mut self.recovery.sent) {
             if landed.contains(&sent.commit) {
                 published.extend(&sent.numbers);
+                self.saves_landed(now, &sent);
             } else if sent.on == tip {
                 may_land.push(sent);
             }
@@ -274,14 +277,18 @@ impl BranchState {
             .into_iter()
             .partition(|write| write.delivery.target == *target);
         self.recovery.waiting = elsewhere;
-        if here.is_empty() {
+        if here.is_empty() && !self.has_recovered_saves(target) {
             return;
         }
+        // An open window runs on another clock than those that follow.
+        self.close_window(now);
+        let mut saves = self.begin_save_replay(target);
         let mut expected = None;
         for write in here {
+            self.replay_saves(now, &mut saves, write.number);
             let pushes = self.recovery.pushes_of(write.number);
             // A gap in the numbers was a change of another target, which closed the window.
-            let next = (write.number.next(), pushes.clone());
+            let next = (saves.skip_saves(write.number.next()), pushes.clone());
             if expected.replace(next) != Some((write.number, pushes)) {
                 self.close_window(now);
             }
@@ -305,6 +312,7 @@ impl BranchState {
             self.take_delivery(then, Accepted { number, delivery });
             self.recovery.see(&seen);
         }
+        self.end_save_replay(now, saves);
         self.close_window(now);
     }
 

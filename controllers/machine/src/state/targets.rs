@@ -81,6 +81,10 @@ impl Targets {
         self.states.iter()
     }
 
+    pub(super) fn get(&self, key: &TargetKey) -> Option<&TargetState> {
+        self.states.get(key)
+    }
+
     pub(super) fn get_mut(&mut self, key: &TargetKey) -> Option<&mut TargetState> {
         self.states.get_mut(key)
     }

@@ -1,5 +1,7 @@
 //! The machine against a remote that is a few lines of data, under a clock moved by hand.
 
+mod saves;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -132,6 +134,8 @@ struct World {
     /// Accepted changes that were let go.
     dropped: Vec<(DropReason, u64)>,
     sent: Vec<Sent>,
+    /// Saves that are not settled.
+    saves: BTreeMap<DeliveryNumber, crate::save::AcceptedSave>,
     accepted: DeliveryNumber,
     /// How many machines there were before this one.
     kills: u64,
@@ -187,6 +191,7 @@ impl World {
             record: Vec::new(),
             unsettled: BTreeMap::new(),
             dropped: Vec::new(),
+            saves: BTreeMap::new(),
             sent: Vec::new(),
             accepted: DeliveryNumber::default(),
             kills: 0,
@@ -233,12 +238,15 @@ impl World {
         self.permit_requested = false;
         self.state = Self::new_state();
         self.record.clear();
-        let live = |number: &DeliveryNumber| self.unsettled.contains_key(number);
+        let live = |number: &DeliveryNumber| {
+            self.unsettled.contains_key(number) || self.saves.contains_key(number)
+        };
         self.sent
             .retain(|sent| sent.numbers.iter().any(|number| live(&number)));
         self.feed(Event::Recovered {
             deliveries: self.unsettled.values().cloned().collect(),
             sent: self.sent.clone(),
+            saves: self.saves.values().cloned().collect(),
         });
         self.send(config("a"));
         self.send(config("b"));
@@ -270,7 +278,8 @@ impl World {
                 }
                 Effect::Settle(settled) => {
                     for number in settled.iter().flat_map(|settled| settled.numbers.iter()) {
-                        let known = self.unsettled.remove(&number);
+                        let known = self.unsettled.remove(&number).map(drop);
+                        let known = known.or(self.saves.remove(&number).map(drop));
                         assert!(known.is_some(), "{number:?} is settled twice");
                     }
                 }
@@ -401,10 +410,18 @@ impl World {
         pending
             .iter()
             .for_each(|write| numbers.extend(&write.numbers));
+        let saves = request.saves.iter().filter_map(|save| {
+            let write = pending.iter().find(|write| write.id == save.write)?;
+            numbers.insert(save.accepted.number);
+            let (uid, outcome) = (save.accepted.save.uid.clone(), save.outcome(Some(write)));
+            Some(crate::save::SentSave { uid, outcome })
+        });
+        let saves = saves.collect();
         self.sent.push(Sent {
             commit: last.commit.clone(),
             on: self.tip(),
             numbers,
+            saves,
         });
         if !matches!(end, End::LostUnanswered) {
             for write in &pending {
@@ -1016,6 +1033,7 @@ fn what_an_earlier_writer_left_waits_for_its_target_and_not_for_ever() {
     world.feed(Event::Recovered {
         deliveries: world.unsettled.values().cloned().collect(),
         sent: Vec::new(),
+        saves: Vec::new(),
     });
     world.end_cycle(End::Works);
     world.pass(3_000_000);

@@ -96,6 +96,10 @@ impl OpenWindow {
         silence.min(self.opened_at.monotonic.saturating_add(timers.longest))
     }
 
+    pub(super) fn last_change_at(&self) -> Millis {
+        self.last_change_at
+    }
+
     pub(super) fn bytes(&self, item_charge: usize) -> usize {
         self.content_bytes + self.entries.len() * item_charge
     }
@@ -138,6 +142,7 @@ impl BranchState {
             Some(window) => window.add(now, accepted),
             None => self.window = Some(OpenWindow::open(now, target, accepted)),
         }
+        self.attach_save(now);
         if self.stopping.is_some() {
             self.close_window(now);
         }
@@ -147,10 +152,11 @@ impl BranchState {
         if self
             .window
             .as_ref()
-            .is_some_and(|window| window.closes_at() <= now.monotonic)
+            .is_some_and(|window| self.window_closes_at(window) <= now.monotonic)
         {
             self.close_window(now);
         }
+        self.expire_waiting_saves(now);
     }
 
     pub(super) fn close_window_if_full(&mut self, now: Now) {
@@ -170,6 +176,7 @@ impl BranchState {
             entries: window.entries,
         };
         let id = self.new_id();
+        self.saves.window_closed(id);
         self.drafts.push_back(Arc::new(Draft {
             id,
             target: window.target,

@@ -28,13 +28,12 @@ const ATTRIBUTION: &str = "commits carry the configured author, not the person b
 const AUDIT: &str = "no audit events are received";
 const REDIS: &str =
     "nothing is kept in Redis, and a restart replays every watch from its beginning";
-const RECEIVER: &str = "push notices are not received; idle branches are looked at in intervals";
 const SAVES: &str = "CommitRequests are neither served nor deleted";
 const METRICS_TLS: &str = "metrics are served without TLS";
 const STACKS: &str = "a log line carries the chain of causes instead of a stack trace";
 
 /// Each flag, and what happens instead.
-const TABLE: [NotBuilt; 33] = {
+const TABLE: [NotBuilt; 32] = {
     const fn row(flag: &'static str, instead: &'static str) -> NotBuilt {
         NotBuilt { flag, instead }
     }
@@ -67,7 +66,6 @@ const TABLE: [NotBuilt; 33] = {
         row("--redis-db", REDIS),
         row("--redis-key-prefix", REDIS),
         row("--redis-insecure", REDIS),
-        row("--receiver-bind-address", RECEIVER),
         row("--commit-request-ttl", SAVES),
         row("--metrics-cert-path", METRICS_TLS),
         row("--metrics-cert-name", METRICS_TLS),

@@ -15,7 +15,10 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::push_receiver;
+use crate::flags::value::Listen;
 use crate::metrics::Metrics;
+use crate::servers::BindError;
 use crate::settings::{GitSettings, Settings};
 
 /// How many reports of branch writers may wait to be written as Events: more than a full branch buffer holds
@@ -27,6 +30,7 @@ const ITEM_CHARGE: usize = 1024;
 /// What runs for the controllers.
 pub(super) struct Control {
     reconcilers: JoinSet<()>,
+    receiver: JoinSet<Result<(), BindError>>,
     fleet: JoinSet<()>,
     stop_reconcilers: Stop,
     stop_fleet: CancellationToken,
@@ -60,6 +64,7 @@ impl Control {
         let (fleet, handle) = Fleet::new(fleet_settings, directory);
         let mut control = Self {
             reconcilers: JoinSet::new(),
+            receiver: JoinSet::new(),
             fleet: JoinSet::new(),
             stop_reconcilers: Stop::default(),
             stop_fleet: CancellationToken::new(),
@@ -74,6 +79,14 @@ impl Control {
             announced,
             &mut metrics.registrar,
         )?;
+        if settings.servers.receiver != Listen::Off {
+            control.receiver.spawn(push_receiver::serve(
+                settings.servers.receiver.clone(),
+                reconcilers.receiver_backend(),
+                metrics.receiver.clone(),
+                control.stop_reconcilers.orders.clone(),
+            ));
+        }
         let stop = control.stop_reconcilers.clone();
         control.reconcilers.spawn(reconcilers.run(stop));
         Ok(control)
@@ -85,6 +98,11 @@ impl Control {
             Some(ended) = self.reconcilers.join_next() => match ended {
                 Ok(()) => anyhow!("the reconcilers ended on their own"),
                 Err(error) => anyhow!(error).context("the reconcilers broke down"),
+            },
+            Some(ended) = self.receiver.join_next() => match ended {
+                Ok(Ok(())) => anyhow!("the push receiver ended on its own"),
+                Ok(Err(error)) => anyhow!(error),
+                Err(error) => anyhow!(error).context("the push receiver panicked"),
             },
             Some(ended) = self.fleet.join_next() => match ended {
                 Ok(()) => anyhow!("the supervisor of the actors ended on its own"),
@@ -129,6 +147,8 @@ fn reconciler_settings(settings: &Settings) -> reconcilers::Settings {
         },
         sensitivity: settings.source.sensitivity.clone(),
         allow_git_http: settings.git.allow_http_credentials,
+        receiver_enabled: settings.servers.receiver != Listen::Off,
+        commit_request_ttl: settings.commit_request_ttl,
         default_known_hosts: settings.git.default_known_hosts.clone(),
         allow_missing_known_hosts: settings.git.allow_missing_known_hosts,
         git_proxy: ProxyPolicy::FromEnvironment,

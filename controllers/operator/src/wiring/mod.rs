@@ -8,6 +8,7 @@
 pub(crate) mod api_availability;
 mod control;
 mod extension_api;
+mod push_receiver;
 
 use std::sync::Arc;
 

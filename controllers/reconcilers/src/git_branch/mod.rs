@@ -4,6 +4,7 @@ mod apply;
 mod decide;
 mod eligibility;
 mod observe;
+pub(crate) mod push_notice;
 mod remote_status;
 #[cfg(test)]
 mod tests;
@@ -63,7 +64,13 @@ impl Kind for GitBranches {
         };
         observed.journal_key = observe::journal_key(&self.0, &observed.claim).await?;
         observe::writer(&self.0, &mut observed, memory);
-        let decision = decide::decide(&observed, &eligibility, &self.0.settings);
+        let mut decision = decide::decide(&observed, &eligibility, &self.0.settings);
+        push_notice::publish(
+            &self.0,
+            &key,
+            observed.object.status.as_ref(),
+            &mut decision,
+        );
         apply::apply(&self.0, &observed, &eligibility, decision, memory).await
     }
 }
@@ -80,6 +87,7 @@ impl GitBranches {
             if let Some(uid) = &memory.uid {
                 self.0.fleet.forget_branch(key, uid).await?;
             }
+            self.0.push_notices.forget(key);
             return Ok(Next::Forget);
         }
         apply::drain(&self.0, key, memory).await?;

@@ -225,6 +225,8 @@ fn settings() -> Settings {
         kubeconfig: KubeConfigPolicy::default(),
         sensitivity: model::Sensitivity::default(),
         allow_git_http: true,
+        receiver_enabled: false,
+        commit_request_ttl: Duration::ZERO,
         default_known_hosts: None,
         allow_missing_known_hosts: false,
         git_proxy: ProxyPolicy::Direct,

@@ -442,6 +442,22 @@ pub(crate) fn add_commit(
     commit::add(objects, tree, parent, text, key).map(|id| Some(commit_id(&id)))
 }
 
+/// Adds a commit with the tree of its parent.
+pub(crate) fn add_empty_commit(
+    objects: &mut Objects,
+    parent: Option<&CommitId>,
+    text: &CommitText,
+    key: Option<&SigningKey>,
+) -> Result<CommitId, StoreError> {
+    objects.check_present()?;
+    let tree = match parent {
+        Some(parent) => objects.commit(parent)?.tree,
+        None => tree_edit::add_empty(objects)?,
+    };
+    let parent = parent.map(object_id).transpose()?;
+    commit::add(objects, tree, parent, text, key).map(|id| commit_id(&id))
+}
+
 /// Packs all new objects.
 pub(crate) fn pack_new(objects: &Objects) -> Result<Pack, StoreError> {
     Pack::of_new(objects)

@@ -17,6 +17,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("manifests", &["model", "sops", "yaml"]),
     ("repository", &["model"]),
     ("board", &["model"]),
+    ("receiver", &["model", "board"]),
     ("machine", &["model", "manifests", "gotemplate", "board"]),
     // `sops` for sensitive content in the journal.
     (
@@ -49,6 +50,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "branch",
             "source",
             "repository",
+            "receiver",
             "fleet",
         ],
     ),
@@ -71,6 +73,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "gitops-reverser",
         &[
             "offline",
+            "receiver",
             "model",
             "manifests",
             "sops",

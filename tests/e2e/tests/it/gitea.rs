@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 use testkit::git::Account;
 use testkit::{GitClone, Gitea, wait};
 
+use crate::push_receiver;
+
 /// The account that pushes.
 const BOT: &str = "reverser";
 const PROTECTED: &str = "Not allowed to push to protected branch main";
@@ -104,6 +106,41 @@ fn gitea_over_ssh_waits_for_a_deploy_key_that_may_write() {
         &gitea.clone_over_ssh(REPOSITORY, &key).unwrap(),
         &["green", "red"],
     );
+}
+
+#[test]
+#[ignore = "suite gitea"]
+fn a_webhook_of_gitea_makes_a_foreign_push_known() {
+    let gitea = Gitea::start().unwrap();
+    let bot = gitea.create_account(BOT).unwrap();
+    gitea.create_repository(REPOSITORY, &bot).unwrap();
+    let credential = json!({"username": BOT, "password": bot.password()});
+    let mut mirror = Mirror::of(&gitea, &gitea.url(REPOSITORY), &credential);
+    let address = format!("127.0.0.1:{}", testkit::ports::free().unwrap());
+    let flags = [
+        format!("--receiver-bind-address={address}"),
+        "--git-refresh-interval=0".to_owned(),
+    ];
+    mirror.stage.start_operator_with(&flags).unwrap();
+    mirror.paint("green");
+    mirror.wait_color("green");
+    let stage = &mirror.stage;
+    stage.wait_ready("demo").unwrap();
+    push_receiver::apply_token(stage, &json!({"token": push_receiver::TOKEN}));
+    push_receiver::apply_receiver(stage, "gitea");
+    let path = push_receiver::wait_path(stage, "gitea", "");
+    let url = format!("http://{address}{path}");
+    gitea
+        .add_webhook(REPOSITORY, &url, push_receiver::TOKEN)
+        .unwrap();
+
+    let clone = gitea.clone(REPOSITORY, gitea.owner()).unwrap();
+    clone.write("NOTES.md", "by a person\n").unwrap();
+    let commit = clone.commit("Add notes").unwrap();
+    clone.push().unwrap();
+    let pushed = Instant::now();
+    push_receiver::wait_known(stage, &commit);
+    eprintln!("known {:?} after the push", pushed.elapsed());
 }
 
 /// Protects the branch, has two colors refused without a storm of pushes, and lifts the protection.

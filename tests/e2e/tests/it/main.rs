@@ -33,6 +33,7 @@ mod namespaces;
 mod needles;
 mod peer;
 mod proxy;
+mod push_receiver;
 mod record;
 mod recovery;
 mod rivals;

@@ -7,6 +7,7 @@
 )]
 
 mod keep;
+mod saves;
 mod support;
 
 use std::collections::BTreeMap;
@@ -529,7 +530,8 @@ impl Counters {
             .note_cycle(outcome, request.publish, std::time::Duration::ZERO);
         for decided in &outcome.drafts {
             let draft = request.drafts.iter().find(|draft| draft.id == decided.id);
-            self.metrics.note_draft(draft.unwrap(), &decided.result);
+            self.metrics
+                .note_draft(draft.unwrap(), &decided.result, false);
         }
         for replay in &outcome.replayed {
             let before = request.pending.iter().find(|one| one.id == replay.id);

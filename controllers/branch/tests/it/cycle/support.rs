@@ -472,5 +472,6 @@ pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -
         targets: targets.iter().map(|target| Arc::clone(target)).collect(),
         pending: Vec::new(),
         drafts,
+        saves: Vec::new(),
     }
 }

@@ -261,6 +261,7 @@ fn case_7_an_unanswered_push_is_found_far_below_the_tip_although_the_store_is_lo
             commit: commits[0].clone(),
             on,
             numbers: branch::journal::Numbers::one(DeliveryNumber(1)),
+            saves: Vec::new(),
         };
         journal
             .append(&[Entry::Sent(&sent)], Durability::Synced)

@@ -207,7 +207,6 @@ fn a_flag_without_its_feature_says_so_when_it_is_set() {
     let quiet = "--author-attribution=false";
     let cases = [
         ("--redis-addr=valkey:6379", "--redis-addr"),
-        ("--receiver-bind-address=:9292", "--receiver-bind-address"),
         ("--commit-request-ttl=1h", "--commit-request-ttl"),
         ("--replica-count=2", "--replica-count"),
         ("--audit-cert-path=/tls", "--audit-cert-path"),

@@ -31,10 +31,6 @@ fn a_feature_that_is_not_built_is_refused_by_name() {
             "attribution.enabled=true",
         ),
         (
-            json!({"servers": {"receiver": {"enabled": true}}}),
-            "servers.receiver.enabled=true",
-        ),
-        (
             json!({"servers": {"metrics": {"tls": {"enabled": true}}}}),
             "servers.metrics.tls.enabled=true",
         ),

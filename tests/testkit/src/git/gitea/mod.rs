@@ -216,6 +216,8 @@ fn configuration(
          INSTALL_LOCK = true\n\
          SECRET_KEY = of-no-use-to-anybody\n\
          PASSWORD_HASH_ALGO = pbkdf2_v1\n\
+         [webhook]\n\
+         ALLOWED_HOST_LIST = loopback\n\
          [log]\n\
          LEVEL = info\n\
          [cron.update_checker]\n\

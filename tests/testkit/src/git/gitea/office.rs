@@ -116,6 +116,16 @@ impl Gitea {
             .map(drop)
     }
 
+    /// Adds a webhook that delivers each push of a repository as JSON, signed with the secret.
+    pub fn add_webhook(&self, repository: &str, url: &str, secret: &str) -> Result<()> {
+        let path = format!("/repos/{OWNER}/{repository}/hooks");
+        let wanted = json!({
+            "type": "gitea", "active": true, "events": ["push"],
+            "config": {"url": url, "content_type": "json", "secret": secret},
+        });
+        self.api(&self.owner, "POST", &path, &wanted).map(drop)
+    }
+
     /// Gives a repository a deploy key and returns its number.
     pub fn add_deploy_key(&self, repository: &str, public: &str, may_write: bool) -> Result<u64> {
         let path = format!("/repos/{OWNER}/{repository}/keys");

@@ -1,0 +1,273 @@
+//! Saves: which window they take, when it closes, and what they report.
+
+use model::Uid;
+
+use super::*;
+use crate::save::{AcceptedSave, Save, SaveResult, SaveStatus, SaveWindow};
+
+fn save(uid: &str, by: &str) -> Save {
+    Save {
+        uid: Uid::new(uid).unwrap(),
+        target: target("a"),
+        author: author(by),
+        message: Some(format!("save {uid}")),
+        window: SaveWindow {
+            next: false,
+            attach_timeout: 5_000,
+            idle_timeout: None,
+            max_duration: 2_000,
+        },
+        commit_empty: false,
+        resume_only: false,
+    }
+}
+
+fn empty_save(uid: &str, by: &str) -> Save {
+    Save {
+        commit_empty: true,
+        ..save(uid, by)
+    }
+}
+
+impl World {
+    fn save(&mut self, save: Save) {
+        self.accepted = self.accepted.next();
+        let accepted = AcceptedSave {
+            number: self.accepted,
+            arrived: self.now.wall,
+            save: Arc::new(save),
+        };
+        self.saves.insert(accepted.number, accepted.clone());
+        self.send(BranchMessage::Save(accepted));
+    }
+
+    fn status(&self, uid: &str) -> SaveStatus {
+        self.state.save_statuses()[&Uid::new(uid).unwrap()].clone()
+    }
+
+    /// Returns the result, and the position of its commit on the remote.
+    fn result(&self, uid: &str) -> (SaveResult, Option<usize>) {
+        let SaveStatus::Finished(outcome) = self.status(uid) else {
+            panic!("{uid} is {:?}", self.status(uid));
+        };
+        let position = |commit| self.remote.iter().position(|one| one.0 == commit).unwrap();
+        (outcome.result, outcome.commit.map(position))
+    }
+
+    fn failure(&self, uid: &str) -> String {
+        match self.result(uid) {
+            (SaveResult::Failed(cause), None) => cause,
+            other => panic!("{uid} is {other:?}"),
+        }
+    }
+
+    /// Runs every cycle that comes due within a minute.
+    fn drain(&mut self) {
+        for _ in 0..60 {
+            while self.running.is_some() {
+                self.end_cycle(End::Works);
+            }
+            self.pass(1_000);
+        }
+    }
+
+    fn objects_per_commit(&self) -> Vec<usize> {
+        self.remote.iter().map(|commit| commit.2.len()).collect()
+    }
+}
+
+#[test]
+fn a_save_replaces_the_timers_and_a_push_notice_does_not_close_its_window() {
+    let mut world = World::settled();
+    let mut rolling = save("s", "alice");
+    rolling.window.idle_timeout = Some(8_000);
+    rolling.window.max_duration = 20_000;
+    world.save(rolling);
+    world.pass(4_000);
+    assert_eq!(world.status("s"), SaveStatus::WaitingForWindow);
+    for name in ["x", "y", "z"] {
+        world.send(delivery("a", name, 1, "alice"));
+        world.send(BranchMessage::PushNotice);
+        world.end_cycle(End::Works);
+        world.pass(6_666);
+        assert_eq!(world.status("s"), SaveStatus::CollectingWindow);
+    }
+    world.pass(2);
+    assert_eq!(
+        world.status("s"),
+        SaveStatus::WaitingForPush { cause: None }
+    );
+    world.end_cycle(End::Unreachable);
+    let cause = Some("no answer".to_owned());
+    assert_eq!(world.status("s"), SaveStatus::WaitingForPush { cause });
+    world.drain();
+    assert_eq!(world.result("s"), (SaveResult::Committed, Some(0)));
+    assert_eq!(world.objects_per_commit(), [3]);
+    assert_eq!(world.saves.len(), 1, "kept until the outcome is reported");
+    world.send(BranchMessage::ForgetSave(Uid::new("s").unwrap()));
+    assert!(world.saves.is_empty() && world.state.save_statuses().is_empty());
+}
+
+#[test]
+fn zero_timers_attach_to_an_open_window_and_close_it_at_once() {
+    for (idle_timeout, max_duration) in [(None, 0), (Some(0), 2_000)] {
+        let mut world = World::settled();
+        world.send(delivery("a", "x", 1, "alice"));
+        let mut at_once = save("s", "alice");
+        at_once.window = SaveWindow {
+            next: false,
+            attach_timeout: 0,
+            idle_timeout,
+            max_duration,
+        };
+        world.save(at_once);
+        world.end_cycle(End::Works);
+        assert_eq!(world.result("s"), (SaveResult::Committed, Some(0)));
+    }
+}
+
+#[test]
+fn a_save_takes_neither_a_late_window_nor_that_of_another_author_or_target() {
+    let mut world = World::settled();
+    world.save(save("late", "alice"));
+    world.send(delivery("b", "x", 1, "alice"));
+    world.pass(5_000);
+    assert_eq!(world.result("late"), (SaveResult::NoWindow, None));
+    world.send(delivery("a", "x", 1, "alice"));
+    world.save(empty_save("other", "bob"));
+    world.drain();
+    assert_eq!(world.result("other"), (SaveResult::WindowMismatch, None));
+    world.save(empty_save("empty", "bob"));
+    world.drain();
+    assert_eq!(world.result("empty"), (SaveResult::NoWindow, Some(2)));
+    assert_eq!(world.objects_per_commit(), [1, 1, 0]);
+}
+
+#[test]
+fn a_second_save_is_refused_unless_it_asks_for_the_window_after_a_collecting_one() {
+    let next = |uid| {
+        let mut next = save(uid, "alice");
+        next.window.next = true;
+        next
+    };
+    let mut world = World::settled();
+    world.save(save("first", "alice"));
+    world.save(next("while-waiting"));
+    world.send(delivery("a", "x", 1, "alice"));
+    world.save(save("while-collecting", "alice"));
+    world.save(next("next"));
+    world.send(delivery("a", "y", 1, "alice"));
+    // Sent again, it closes nothing.
+    world.save(next("next"));
+    world.send(delivery("a", "z", 1, "alice"));
+    world.drain();
+    for refused in ["while-waiting", "while-collecting"] {
+        assert_eq!(world.result(refused), (SaveResult::SaveInProgress, None));
+    }
+    assert_eq!(world.result("first"), (SaveResult::Committed, Some(0)));
+    assert_eq!(world.result("next"), (SaveResult::Committed, Some(1)));
+    assert_eq!(world.objects_per_commit(), [1, 2]);
+}
+
+#[test]
+fn a_window_that_matches_an_unpushed_commit_is_present_only_once_that_is_pushed() {
+    let mut world = World::settled();
+    world.send(delivery("a", "x", 1, "bob"));
+    world.send(delivery("a", "x", 2, "alice"));
+    world.end_cycle(End::LostUnanswered);
+    world.save(save("s", "alice"));
+    world.pass(20_000);
+    let request = world.running.take().unwrap();
+    let unchanged = DraftOutcome {
+        id: request.saves[0].write,
+        result: DraftResult::Classified(Box::new(Verdict {
+            write: None,
+            refused: BTreeMap::new(),
+            retained: BTreeSet::new(),
+            tally: Tally::default(),
+        })),
+    };
+    world.feed(Event::CycleDone(Box::new(CycleOutcome {
+        drafts: vec![unchanged],
+        cycle_error: Some(cycle_error(None)),
+        ..CycleOutcome::default()
+    })));
+    assert!(matches!(
+        world.status("s"),
+        SaveStatus::WaitingForPush { .. }
+    ));
+    world.drain();
+    assert_eq!(world.result("s"), (SaveResult::AlreadyPresent, None));
+}
+
+#[test]
+fn a_save_fails_on_a_suspended_target_and_on_a_branch_that_is_given_up() {
+    let mut world = World::settled();
+    let BranchMessage::ConfigureTarget(mut suspended) = config("a") else {
+        unreachable!("a configuration was asked for")
+    };
+    suspended.suspended = true;
+    world.send(BranchMessage::ConfigureTarget(suspended));
+    world.save(empty_save("suspended", "alice"));
+    world.drain();
+    assert!(world.failure("suspended").contains("suspended"));
+
+    world.send(config("a"));
+    world.send(delivery("a", "x", 1, "alice"));
+    world.save(save("retired", "alice"));
+    world.send(BranchMessage::Retire);
+    while world.stopped.is_none() {
+        world.end_cycle(End::Unreachable);
+        world.pass(10_000);
+    }
+    assert!(world.failure("retired").contains("no answer"));
+    assert!(world.saves.is_empty(), "a failed save must not land later");
+}
+
+#[test]
+fn after_a_kill_a_save_is_on_the_remote_once_with_its_window() {
+    for (has_window, is_closed, has_landed) in [
+        (true, false, false),
+        (true, true, false),
+        (true, true, true),
+        (false, false, false),
+        (false, true, false),
+        (false, true, true),
+    ] {
+        let mut world = World::settled();
+        let edit = |world: &mut World, name| {
+            if has_window {
+                world.send(delivery("a", name, 1, "alice"));
+            }
+        };
+        edit(&mut world, "before");
+        world.save(empty_save("s", "alice"));
+        edit(&mut world, "after");
+        world.pass(if is_closed { 5_000 } else { 1_000 });
+        world.kill(has_landed);
+        world.save(Save {
+            resume_only: true,
+            ..empty_save("s", "alice")
+        });
+        world.drain();
+        let (result, objects) = match has_window {
+            true => (SaveResult::Committed, 2),
+            false => (SaveResult::NoWindow, 0),
+        };
+        let case = format!("window {has_window}, closed {is_closed}, landed {has_landed}");
+        assert_eq!(world.result("s"), (result, Some(0)), "{case}");
+        assert_eq!(world.objects_per_commit(), [objects], "{case}");
+    }
+}
+
+#[test]
+fn a_resumed_save_that_no_journal_knows_fails_instead_of_committing_again() {
+    let mut world = World::settled();
+    world.save(Save {
+        resume_only: true,
+        ..empty_save("s", "alice")
+    });
+    world.drain();
+    assert!(world.failure("s").contains("check the Git log"));
+    assert!(world.remote.is_empty());
+}

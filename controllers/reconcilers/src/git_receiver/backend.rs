@@ -1,0 +1,86 @@
+//! Gives the push receiver its tokens, and routes verified pushes to branch writers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crds::GitProvider;
+use crds::git_receiver::ReceiverType;
+use model::RepositoryUrl;
+use receiver::{Backend, Endpoint, Push, Rejection, Routed, Sender};
+
+use super::{read_token, webhook_path};
+use crate::context::Context;
+use crate::git_branch::push_notice;
+use crate::routes::Wake;
+
+/// The GitReceivers and the branch writers, as the push receiver uses them.
+pub struct ReceiverBackend(pub(crate) Arc<Context>);
+
+impl Backend for ReceiverBackend {
+    fn knows(&self, path: &str) -> bool {
+        self.0.webhook_paths.receiver_of(path).is_some()
+    }
+
+    /// Reads the Secret for each delivery, so that a rotated or deleted token stops working at once.
+    async fn endpoint(&self, path: &str) -> Result<Endpoint, Rejection> {
+        let context = &self.0;
+        let name = context.webhook_paths.receiver_of(path);
+        let name = name.ok_or(Rejection::UnknownPath)?;
+        let object = name.find(&context.stores.git_receivers);
+        let object = object.ok_or(Rejection::UnknownPath)?;
+        let no_token = |cause: String| Rejection::NoToken {
+            receiver: name.to_string(),
+            cause,
+        };
+        let token = read_token(context, &name, &object).await;
+        let token = token.map_err(|error| no_token(error.to_string()))?;
+        let current = token.as_ref().map(|token| webhook_path(token, &name));
+        let is_stale = current.ok().as_deref() != Some(path);
+        if is_stale && context.webhook_paths.is_current(&name, path) {
+            // The Secret changed since the last reconcile, so the status is out of date.
+            let wake = Wake::GitReceiver(name.clone());
+            context.wakes.send(wake, Duration::ZERO).await;
+        }
+        let token = token.map_err(|error| no_token(error.to_string()))?;
+        if is_stale {
+            let receiver = name.to_string();
+            return Err(Rejection::StalePath { receiver });
+        }
+        Ok(Endpoint {
+            namespace: name.namespace.to_string(),
+            name: name.name.to_string(),
+            sender: match object.spec.type_ {
+                ReceiverType::GitHub => Sender::GitHub,
+                ReceiverType::GitLab => Sender::GitLab,
+                ReceiverType::Gitea => Sender::Gitea,
+                ReceiverType::GenericHmac => Sender::GenericHmac,
+            },
+            token,
+        })
+    }
+
+    async fn notify(&self, push: &Push) -> Routed {
+        let context = &self.0;
+        let directory = context.fleet.directory().now();
+        let mut is_woken = false;
+        for (key, writer) in &directory.branches {
+            if writer.branch == push.branch && push.repositories.contains(&writer.repository) {
+                // If the fleet has stopped, so does the process, and the next one reads every branch.
+                let _stopped = context.fleet.push_notice(key).await;
+                push_notice::record(context, key, &writer.repository).await;
+                is_woken = true;
+            }
+        }
+        let names_it = |provider: &GitProvider| {
+            let url = RepositoryUrl::new(&provider.spec.url);
+            url.is_ok_and(|url| push.repositories.contains(&url.id()))
+        };
+        if is_woken {
+            Routed::Woken
+        } else if context.stores.git_providers.find(names_it).is_some() {
+            Routed::UnknownBranch
+        } else {
+            Routed::UnknownRepository
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! A GitReceiver on the running operator: its status, its routing, and what a delivery costs the Git host.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use e2e::current::Scrape;
+use e2e::stage::{REPOSITORY, Setting, Stage, TEAM};
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use serde_json::{Value, json};
+use testkit::{ports, wait};
+
+pub(crate) const TOKEN: &str = "heron-41d0-webhook-token";
+
+/// Returns chart values that serve the receiver on this port.
+fn values(port: u16) -> Value {
+    let address = format!("127.0.0.1:{port}");
+    json!({"servers": {"receiver": {"enabled": true, "bindAddress": address, "port": port}}})
+}
+
+pub(crate) fn apply_token(stage: &Stage, entries: &Value) {
+    let secret = json!({
+        "apiVersion": "v1", "kind": "Secret",
+        "metadata": {"name": "webhook", "namespace": "default"}, "stringData": entries,
+    });
+    stage.admin.apply(&secret.to_string()).unwrap();
+}
+
+/// Applies the GitReceiver that is named after its type, in another namespace than the GitProvider.
+pub(crate) fn apply_receiver(stage: &Stage, sender: &str) {
+    let now = jiff::Timestamp::now().to_string();
+    let receiver = json!({
+        "apiVersion": "configbutler.ai/v1alpha3", "kind": "GitReceiver",
+        "metadata": {
+            "name": sender, "namespace": "default",
+            "annotations": {"reconcile.configbutler.ai/requestedAt": now},
+        },
+        "spec": {"type": sender, "secretRef": {"name": "webhook"}},
+    });
+    stage.admin.apply(&receiver.to_string()).unwrap();
+}
+
+/// Waits until the receiver publishes a path other than `old`.
+pub(crate) fn wait_path(stage: &Stage, sender: &str, old: &str) -> String {
+    wait::until("status.webhookPath", wait::GENEROUS, || {
+        let get = ["get", "gitreceiver", sender, "-n", "default"];
+        let receiver = stage.admin.json(&get).ok()?;
+        let path = receiver["status"]["webhookPath"].as_str()?;
+        (path != old).then(|| path.to_owned())
+    })
+    .unwrap()
+}
+
+/// Waits until the branch writer knows that the remote is at this commit.
+pub(crate) fn wait_known(stage: &Stage, commit: &str) {
+    wait::until("the foreign push to be known", wait::GENEROUS, || {
+        let get = ["get", "branchstatuses", "-n", TEAM, "-o", "json"];
+        stage.admin.run(&get).ok()?.contains(commit).then_some(())
+    })
+    .unwrap();
+    wait::until("status.lastPushNoticeAt", wait::GENEROUS, || {
+        last_notice(stage).as_str().map(drop)
+    })
+    .unwrap();
+}
+
+fn last_notice(stage: &Stage) -> Value {
+    let branch = stage.admin.json(&["get", "gitbranch", "main", "-n", TEAM]);
+    branch.unwrap()["status"]["lastPushNoticeAt"].clone()
+}
+
+fn request(port: u16, target: &str, header: &str, body: &str) -> String {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    let length = body.len();
+    let request =
+        format!("{target} HTTP/1.0\r\n{header}\r\nContent-Length: {length}\r\n\r\n{body}");
+    stream.write_all(request.as_bytes()).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
+}
+
+/// Delivers a push as that sender does, and returns the status code.
+fn deliver(port: u16, path: &str, sender: &str, token: &str, [url, branch]: [&str; 2]) -> String {
+    let reference = format!("refs/heads/{branch}");
+    let body = match sender {
+        "gitlab" => json!({"ref": reference, "project": {"git_http_url": url}}),
+        "generic-hmac" => json!({"branch": branch, "repository": url}),
+        _ => json!({"ref": reference, "repository": {"clone_url": url}}),
+    };
+    let body = body.to_string();
+    let mac = Hmac::<sha2::Sha256>::new_from_slice(token.as_bytes()).unwrap();
+    let mac = mac.chain_update(&body).finalize().into_bytes();
+    let hex: String = mac.iter().map(|byte| format!("{byte:02x}")).collect();
+    let header = match sender {
+        "github" => format!("X-Hub-Signature-256: sha256={hex}"),
+        "gitlab" => format!("X-Gitlab-Token: {token}"),
+        "gitea" => format!("X-Gitea-Signature: {hex}"),
+        _ => format!("X-Signature: sha256={hex}"),
+    };
+    request(port, &format!("POST {path}"), &header, &body)[9..12].to_owned()
+}
+
+fn deliveries(stage: &Stage, outcome: &str) -> f64 {
+    let scrape = Scrape::of(stage.metrics_port).unwrap();
+    scrape.sum(
+        "receiver_deliveries_total",
+        &[&format!("outcome=\"{outcome}\"")],
+    )
+}
+
+fn fetches(stage: &Stage) -> f64 {
+    let scrape = Scrape::of(stage.metrics_port).unwrap();
+    scrape.sum("git_fetches_total", &[])
+}
+
+#[test]
+fn only_a_verified_delivery_for_a_written_branch_makes_a_foreign_push_known() {
+    let port = ports::free().unwrap();
+    let mut stage = Stage::start(Setting {
+        values: values(port),
+        ..Setting::default()
+    })
+    .unwrap();
+    let ready = |stage: &Stage, wanted: [&str; 3]| {
+        let conditions = stage.conditions("default", "gitreceiver/github");
+        conditions.wait_for("Ready", wanted).unwrap();
+    };
+    apply_receiver(&stage, "github");
+    ready(&stage, ["False", "SecretNotFound", "webhook"]);
+    apply_token(&stage, &json!({"password": "x"}));
+    apply_receiver(&stage, "github");
+    ready(&stage, ["False", "SecretMalformed", "token"]);
+    apply_token(&stage, &json!({"token": format!("{TOKEN}\n")}));
+    let senders = ["github", "gitlab", "gitea", "generic-hmac"];
+    for sender in senders {
+        apply_receiver(&stage, sender);
+    }
+    let paths = senders.map(|sender| wait_path(&stage, sender, ""));
+    ready(&stage, ["True", "Succeeded", ""]);
+    stage.wait_current("demo").unwrap();
+
+    let url = stage.git.url(REPOSITORY);
+    let github =
+        |path: &str, token: &str, push: [&str; 2]| deliver(port, path, "github", token, push);
+    let path = &paths[0];
+    assert_eq!(github(path, "forged", [&url, "main"]), "404");
+    assert_eq!(github(&paths[1], TOKEN, [&url, "main"]), "404");
+    assert_eq!(github(path, TOKEN, [&url, "other"]), "202");
+    assert_eq!(
+        github(path, TOKEN, ["git@alias.test:platform.git", "main"]),
+        "202"
+    );
+    let outcomes = ["rejected", "unknown_branch", "unknown_repository", "woken"];
+    assert_eq!(
+        outcomes.map(|one| deliveries(&stage, one)),
+        [2.0, 1.0, 1.0, 0.0]
+    );
+    assert_eq!(last_notice(&stage), Value::Null);
+
+    let clone = stage.git.clone(REPOSITORY).unwrap();
+    clone.write("NOTES.md", "by a person\n").unwrap();
+    let commit = clone.commit("Add notes").unwrap();
+    clone.push().unwrap();
+    let spelling = url.trim_end_matches(".git").to_uppercase();
+    assert_eq!(github(path, TOKEN, [&spelling, "main"]), "202");
+    wait_known(&stage, &commit);
+
+    // Deliveries for a tip that is known fetch nothing.
+    let (fetched, requests) = (fetches(&stage), stage.git.requests().len());
+    for (sender, path) in senders.iter().zip(&paths) {
+        assert_eq!(deliver(port, path, sender, TOKEN, [&url, "main"]), "202");
+    }
+    assert_eq!(deliveries(&stage, "woken"), 5.0);
+    wait::until("an ls-remote", wait::GENEROUS, || {
+        (stage.git.requests().len() > requests).then_some(())
+    })
+    .unwrap();
+
+    apply_token(&stage, &json!({"token": "rotated"}));
+    assert_eq!(github(path, TOKEN, [&url, "main"]), "404");
+    let rotated = wait_path(&stage, "github", path);
+    assert_eq!(github(path, "rotated", [&url, "main"]), "404");
+    assert_eq!(github(&rotated, "rotated", [&url, "main"]), "202");
+    assert_eq!(deliveries(&stage, "stale_path"), 2.0);
+    let log = stage.operator().unwrap().log();
+    assert!(log.contains("token rotation") && !log.contains(TOKEN) && !log.contains(path));
+    assert_eq!(fetches(&stage), fetched);
+    stage.stop_operator().unwrap();
+
+    let off = ["--receiver-bind-address=0".to_owned()];
+    stage.start_operator_with(&off).unwrap();
+    ready(&stage, ["False", "ListenerDisabled", ""]);
+    assert_eq!(wait_path(&stage, "github", ""), rotated);
+}
