@@ -155,9 +155,23 @@ servers:
     tls:
       # -- HTTPS with token checks. Not built yet and refused.
       enabled: false
-  # -- Takes effect with attribution, which is not built yet.
+  # -- The audit webhook endpoint; served only with attribution.enabled.
   audit:
     bindAddress: 0.0.0.0:9444
+    # -- Must be the port of bindAddress.
+    port: 9444
+    # -- Let a sender post only to the routes that the subject of its certificate names.
+    bindRoutes: false
+    service:
+      type: ClusterIP
+      port: 9444
+      # -- A fixed address, so that the webhook kubeconfig can be written before the installation.
+      clusterIP: ""
+      # -- For type NodePort; 0 lets Kubernetes choose.
+      nodePort: 0
+    tls:
+      # -- Who makes the Secrets FULLNAME-audit-tls and FULLNAME-audit-client: helm, cert-manager, or secret (you do).
+      mode: helm
     maxRequestBodyBytes: 10485760
     timeouts:
       read: 15s
@@ -170,7 +184,7 @@ servers:
     port: 9292
 
 attribution:
-  # -- Name the person behind a change. Not built yet and refused.
+  # -- Name the person behind a change, from audit events. See docs/attribution.md.
   enabled: false
   transport: redis
   ttl: 10m
@@ -183,7 +197,7 @@ attribution:
 
 queue:
   redis:
-    # -- host:port. Redis is not used yet.
+    # -- host:port of Redis or Valkey, for attribution.transport=redis.
     addr: ""
     auth:
       username: ""
@@ -194,6 +208,8 @@ queue:
     keyPrefix: gitops-reverser
     tls:
       enabled: false
+      # -- Path of a CA file, mounted through volumes and volumeMounts; empty trusts the system's CAs.
+      caFile: ""
 
 kubeProvider:
   # -- Make a KubeProvider in the release namespace.

@@ -44,6 +44,12 @@
 - --author-attribution-collection-uid-cap={{ int $attribution.collectionUIDCap }}
 - --author-attribution-audit-route-annotation-key={{ $attribution.auditRouteAnnotationKey }}
 - --audit-bind-address={{ $audit.bindAddress }}
+- --audit-bind-routes={{ $audit.bindRoutes }}
+{{- if include "gitops-reverser.servesAudit" . }}
+- --audit-cert-path=/etc/gitops-reverser/audit
+- --audit-client-ca-path=/etc/gitops-reverser/audit
+- --audit-client-ca-name=ca.crt
+{{- end }}
 - --audit-max-request-body-bytes={{ int $audit.maxRequestBodyBytes }}
 - --audit-read-timeout={{ $audit.timeouts.read }}
 - --audit-write-timeout={{ $audit.timeouts.write }}
@@ -55,6 +61,9 @@
 - --redis-key-prefix={{ $redis.keyPrefix }}
 {{- if $redis.addr }}
 - --redis-insecure={{ not $redis.tls.enabled }}
+{{- with $redis.tls.caFile }}
+- --redis-ca-file={{ . }}
+{{- end }}
 {{- end }}
 - --zap-log-level={{ .Values.logging.level }}
 - --zap-devel={{ .Values.logging.development }}

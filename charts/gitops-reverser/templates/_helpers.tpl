@@ -50,6 +50,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if not (has (toString .) (list "" "0")) }}yes{{ end }}
 {{- end }}
 
+{{/* Not empty when the audit listener runs. */}}
+{{- define "gitops-reverser.servesAudit" -}}
+{{- if .Values.attribution.enabled }}{{ include "gitops-reverser.listens" .Values.servers.audit.bindAddress }}{{ end }}
+{{- end }}
+
 {{/* The KubeProviders that may use the operator's own identity, the chart's own among them. */}}
 {{- define "gitops-reverser.inClusterKubeProviders" -}}
 {{- $providers := .Values.controllerManager.inClusterKubeProviders }}

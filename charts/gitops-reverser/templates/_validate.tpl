@@ -1,7 +1,6 @@
 {{/* Refuses what the schema cannot see: features that are not built, and values that contradict each other. */}}
 {{- define "gitops-reverser.validate" -}}
 {{- $notBuilt := dict
-  "attribution.enabled" .Values.attribution.enabled
   "servers.metrics.tls.enabled" .Values.servers.metrics.tls.enabled
   "applierAccess.flux" .Values.applierAccess.flux
   "applierAccess.argocd" .Values.applierAccess.argocd
@@ -30,6 +29,9 @@
 {{- if and .enabled (not (hasSuffix (printf ":%d" (int .port)) .bindAddress)) }}
 {{- fail "servers.receiver.port must be the port of servers.receiver.bindAddress" }}
 {{- end }}
+{{- end }}
+{{- if and .Values.attribution.enabled (eq .Values.attribution.transport "redis") (not .Values.queue.redis.addr) }}
+{{- fail "attribution.enabled=true needs queue.redis.addr, or attribution.transport=memory" }}
 {{- end }}
 {{- if .Values.quickstart.enabled }}
 {{- include "gitops-reverser.validateQuickstart" . }}

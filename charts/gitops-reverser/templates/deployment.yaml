@@ -65,6 +65,11 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
           ports:
+            {{- if include "gitops-reverser.servesAudit" . }}
+            - name: audit
+              containerPort: {{ .Values.servers.audit.port }}
+              protocol: TCP
+            {{- end }}
             {{- if include "gitops-reverser.listens" .Values.servers.api.bindAddress }}
             - name: api
               containerPort: {{ .Values.servers.api.port }}
@@ -108,6 +113,11 @@ spec:
               mountPath: /var/lib/gitops-reverser
             - name: tmp
               mountPath: /tmp
+            {{- if include "gitops-reverser.servesAudit" . }}
+            - name: audit-tls
+              mountPath: /etc/gitops-reverser/audit
+              readOnly: true
+            {{- end }}
             {{- with .Values.volumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -121,6 +131,11 @@ spec:
           {{- end }}
         - name: tmp
           emptyDir: {}
+        {{- if include "gitops-reverser.servesAudit" . }}
+        - name: audit-tls
+          secret:
+            secretName: {{ include "gitops-reverser.fullname" . }}-audit-tls
+        {{- end }}
         {{- with .Values.volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -22,6 +22,9 @@ pub struct Identity {
     pub display_name: Option<String>,
     /// The email from the identity provider.
     pub email: Option<String>,
+    /// The authenticated user, when the request impersonated this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub impersonated_by: Option<String>,
 }
 
 /// A name and an email that are legal in a commit header.
@@ -81,6 +84,27 @@ impl Author {
         }
     }
 
+    /// Returns the commit message with an `Impersonated-by` trailer when the author was impersonated.
+    pub fn with_trailer(&self, message: &str) -> String {
+        let Self::Actor(Identity {
+            impersonated_by: Some(impersonator),
+            ..
+        }) = self
+        else {
+            return message.to_owned();
+        };
+        let message = message.trim_end();
+        // Git reads trailers from the last paragraph only, so an existing block is extended.
+        let is_trailer = |line: &str| {
+            let token = line.split_once(": ").map_or("", |(token, _)| token);
+            !token.is_empty() && token.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+        };
+        let last_paragraph = message.rsplit_once("\n\n");
+        let has_trailers = last_paragraph.is_some_and(|(_, last)| last.lines().all(is_trailer));
+        let gap = if has_trailers { "\n" } else { "\n\n" };
+        format!("{message}{gap}Impersonated-by: {}\n", clean(impersonator))
+    }
+
     /// Returns the closed vocabulary of the `author_kind` label.
     pub fn kind(&self) -> &'static str {
         match self {
@@ -95,8 +119,23 @@ impl Author {
 }
 
 impl Identity {
+    /// Returns a user without OIDC claims who was not impersonated.
+    pub fn named(username: impl Into<String>) -> Self {
+        Self {
+            username: username.into(),
+            display_name: None,
+            email: None,
+            impersonated_by: None,
+        }
+    }
+
+    /// Returns the username on one line, for commit messages.
+    pub fn printable_username(&self) -> String {
+        self.username.replace(breaks_a_line, "")
+    }
+
     fn shown_name(&self) -> String {
-        let illegal = |c: char| c.is_control() || c == '<' || c == '>';
+        let illegal = |c: char| breaks_a_line(c) || c == '<' || c == '>';
         let display = self.display_name.as_deref().map(str::trim);
         match display.filter(|name| !name.is_empty() && !name.contains(illegal)) {
             Some(name) => name.to_owned(),
@@ -149,11 +188,17 @@ fn is_address(text: &str) -> bool {
         && top.chars().all(|c| c.is_ascii_alphabetic())
 }
 
+/// Recognises control characters, Unicode line separators, and marks that reorder how a line is displayed.
+fn breaks_a_line(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
 /// Strips what Git would strip or refuse in a name.
 fn clean(text: &str) -> String {
     let kept: String = text
         .chars()
-        .filter(|c| !c.is_control() && *c != '<' && *c != '>')
+        .filter(|c| !breaks_a_line(*c) && *c != '<' && *c != '>')
         .collect();
     let at_ends = |c: char| c.is_whitespace() || ".,:;\"\\'".contains(c);
     let cut: String = kept.trim_matches(at_ends).chars().take(LONGEST).collect();
@@ -169,6 +214,7 @@ mod tests {
             username: username.to_owned(),
             display_name: display_name.map(str::to_owned),
             email: email.map(str::to_owned),
+            impersonated_by: None,
         })
         .signature(&Signature::default())
     }
@@ -255,6 +301,20 @@ mod tests {
             );
             assert!(who.email.is_ascii(), "{who:?}");
         }
+    }
+
+    #[test]
+    fn the_impersonator_is_one_trailer_line_whatever_the_name() {
+        let author = Author::Actor(Identity {
+            impersonated_by: Some("root\nSigned-off-by: \u{202e}Boss".to_owned()),
+            ..Identity::named("ann")
+        });
+        let trailer = "Impersonated-by: rootSigned-off-by: Boss\n";
+        let with = |message| author.with_trailer(message);
+        assert_eq!(with("fix: a\n"), format!("fix: a\n\n{trailer}"));
+        assert_eq!(with("a\n\nRef: 1"), format!("a\n\nRef: 1\n{trailer}"));
+        assert_eq!(Author::Unresolved.with_trailer("a"), "a");
+        assert_eq!(Identity::named("a\nb: c").printable_username(), "ab: c");
     }
 
     #[test]

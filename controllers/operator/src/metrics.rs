@@ -34,6 +34,10 @@ pub struct Metrics {
     pub branch: branch::metrics::Metrics,
     /// What the push receiver counts.
     pub receiver: receiver::Metrics,
+    /// What the fact index and the resolver count.
+    pub attribution: attribution::Metrics,
+    /// What the audit endpoint and the fact transport count.
+    pub audit: audit::Metrics,
     /// What sources count.
     pub source: source::Metrics,
 }
@@ -54,6 +58,8 @@ impl Metrics {
         let receiver = receiver::Metrics::register(&mut registrar)?;
         let source = source::Metrics::register(&mut registrar, directory)?;
         Ok(Self {
+            attribution: attribution::Metrics::register(&mut registrar)?,
+            audit: audit::Metrics::register(&mut registrar)?,
             registrar,
             availability,
             branch,

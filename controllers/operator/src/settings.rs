@@ -3,12 +3,15 @@
 //! One function for each part, so that no other crate reads a flag or a variable. Everything was validated
 //! before: these functions only choose and rename.
 
+mod attribution;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use model::{KubeProviderKey, Namespace, ObjectName, Sensitivity};
 
+pub use self::attribution::AttributionSettings;
 use crate::environment::Environment;
 use crate::flags::api::{ApiFlags, Registration};
 use crate::flags::git::GitFlags;
@@ -27,6 +30,12 @@ pub struct Settings {
     pub identity: IdentitySettings,
     /// The clusters that are mirrored from.
     pub source: SourceSettings,
+    /// Author attribution; `None` when it is off.
+    pub attribution: Option<AttributionSettings>,
+    /// The audit fact index, once attribution has been started.
+    pub resolver: Option<::attribution::Resolver>,
+    /// Whether a Redis address is given that nothing uses.
+    pub unused_redis: bool,
     /// The Git side.
     pub git: GitSettings,
     /// The extension API.
@@ -127,6 +136,9 @@ impl Settings {
         let identity = identity(environment)?;
         Ok(Self {
             source: source(&flags.source),
+            attribution: attribution::settings(flags, environment),
+            resolver: None,
+            unused_redis: !flags.redis.redis_addr.is_empty() && !attribution::uses_redis(flags),
             git: git(&flags.git),
             api: api(&flags.api, &identity)?,
             servers: servers(&flags.servers, &flags.ingress.receiver_bind_address),

@@ -26,6 +26,7 @@ pub(crate) fn settings() -> Settings {
         default_known_hosts: None,
         allow_missing_known_hosts: false,
         git_proxy: ProxyPolicy::Direct,
+        attribution: None,
         git_limits: Limits::RECOMMENDED,
         namespace: model::Namespace::new("ops").unwrap(),
         instance: "test".to_owned(),

@@ -297,6 +297,7 @@ mod tests {
             default_known_hosts: None,
             allow_missing_known_hosts: false,
             git_proxy: ProxyPolicy::Direct,
+            attribution: None,
             git_limits: Limits::RECOMMENDED,
             namespace: model::Namespace::new("ops").unwrap(),
             instance: "test".to_owned(),

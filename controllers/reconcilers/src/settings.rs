@@ -31,6 +31,8 @@ pub struct Settings {
     pub allow_missing_known_hosts: bool,
     /// Whether Git servers are reached through a proxy.
     pub git_proxy: ProxyPolicy,
+    /// The audit fact index; `None` when author attribution is off.
+    pub attribution: Option<attribution::Resolver>,
     /// The bounds on one conversation with a Git server.
     pub git_limits: Limits,
     /// The namespace that the operator runs in; it keeps a key of its own there.

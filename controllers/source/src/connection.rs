@@ -1,11 +1,15 @@
 //! The way to the API server of a source cluster.
 
+use attribution::Resolver;
 use kube::Client;
+use model::ServedType;
+
+use crate::watch::author::AuthorResolver;
 
 /// The way to the API server of a source cluster, with the credential. Whoever passes it on need not know its
 /// protocol.
 #[derive(Clone)]
-pub struct Connection(pub(crate) Client, Location);
+pub struct Connection(pub(crate) Client, Location, pub(crate) AuditRoute);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Location {
@@ -13,20 +17,44 @@ enum Location {
     Remote,
 }
 
+/// The resolver and the route that carry the cluster's audit facts; empty when attribution is off.
+#[derive(Clone, Default)]
+pub(crate) struct AuditRoute(Option<(Resolver, String)>);
+
+impl AuditRoute {
+    /// Returns the source of authors for one watch.
+    pub(crate) fn authors(&self, served: &ServedType) -> AuthorResolver {
+        match &self.0 {
+            Some((resolver, route)) => AuthorResolver::Audit(resolver.for_watch(route, served)),
+            None => AuthorResolver::Operator,
+        }
+    }
+}
+
 impl Connection {
     /// Wraps a client of the cluster.
     pub fn new(client: Client) -> Self {
-        Self(client, Location::Remote)
+        Self(client, Location::Remote, AuditRoute::default())
     }
 
     /// Wraps the operator's own client.
     pub fn of_own_cluster(client: Client) -> Self {
-        Self(client, Location::OwnCluster)
+        Self(client, Location::OwnCluster, AuditRoute::default())
     }
 
     /// Returns whether this is the cluster that the operator runs in, reached with its own identity.
     pub fn is_own_cluster(&self) -> bool {
         self.1 == Location::OwnCluster
+    }
+
+    /// Names authors from the facts of an audit route, if there is a resolver.
+    #[must_use]
+    pub fn with_audit_route(self, resolver: Option<Resolver>, route: String) -> Self {
+        Self(
+            self.0,
+            self.1,
+            AuditRoute(resolver.map(|resolver| (resolver, route))),
+        )
     }
 }
 

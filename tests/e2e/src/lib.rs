@@ -6,6 +6,7 @@
 //! mirrored, [`api`] is the way to change many objects in a short time, and [`oracle`] says what Git holds in the end.
 
 pub mod api;
+pub mod attribution;
 pub mod chart;
 pub mod cluster;
 pub mod conditions;

@@ -10,6 +10,7 @@
 )]
 
 mod bench;
+mod capture;
 mod demo;
 mod generate;
 mod vectors;
@@ -31,6 +32,7 @@ struct Arguments {
 enum Command {
     Demo(demo::Arguments),
     Bench(bench::Arguments),
+    Capture(capture::Arguments),
     Generate(generate::Arguments),
     Vectors(vectors::Arguments),
 }
@@ -39,6 +41,7 @@ fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Demo(arguments) => demo::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
+        Command::Capture(arguments) => capture::run(&arguments),
         Command::Generate(arguments) => generate::run(&arguments),
         Command::Vectors(arguments) => vectors::run(&arguments),
     };

@@ -17,10 +17,13 @@
 pub mod control_plane;
 pub mod forwarder;
 pub mod git;
+pub mod json_server;
 pub mod kubeconfig;
 pub mod kubectl;
+pub mod oidc;
 pub mod pki;
 pub mod ports;
+pub mod redis;
 pub mod relay;
 pub mod usage;
 pub mod wait;

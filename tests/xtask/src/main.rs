@@ -41,6 +41,8 @@ enum Command {
     Image(image::Arguments),
     /// Print what planning, committing and the running operator cost.
     Bench(Forwarded),
+    /// Record what the API server emits for each kind of mutation.
+    Capture(Forwarded),
     /// Write the files that are generated from the code.
     Generate(Forwarded),
     /// Run YAML edits against the exact bytes that they must give.
@@ -65,9 +67,11 @@ fn main() -> ExitCode {
         Command::Test(arguments) => test::run(&arguments),
         Command::Image(arguments) => image::run(&arguments),
         Command::Controlplane(arguments) => controlplane::run(&arguments),
-        Command::Bench(_) | Command::Generate(_) | Command::Vectors(_) | Command::Other(_) => {
-            forward(&[])
-        }
+        Command::Bench(_)
+        | Command::Capture(_)
+        | Command::Generate(_)
+        | Command::Vectors(_)
+        | Command::Other(_) => forward(&[]),
     };
     outcome.unwrap_or_else(|error| {
         eprintln!("error: {error:#}");

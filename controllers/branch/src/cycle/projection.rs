@@ -335,7 +335,7 @@ impl Cycle<'_> {
         projection.made_by = Some(maker);
         let committer = self.request.committer.clone();
         let text = CommitText {
-            message: message.to_owned(),
+            message: author.with_trailer(message),
             author: author.signature(&committer),
             committer,
             time_ms: closed_at.wall,

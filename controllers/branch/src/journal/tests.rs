@@ -144,6 +144,7 @@ fn delivery(kind: &str, name: &str, value: &str, by: &str) -> Delivery {
             username: by.to_owned(),
             display_name: None,
             email: None,
+            impersonated_by: None,
         }),
     }
 }

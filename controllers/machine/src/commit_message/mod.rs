@@ -171,11 +171,11 @@ type Validator = fn(&'static str, &Template) -> Result<(), TemplateProblem>;
 
 fn live_context(commit: LiveCommit<'_>, request_message: &str) -> Value {
     let author = match commit.author {
-        Author::Actor(identity) => identity.username.as_str(),
-        Author::Operator | Author::Unresolved => "",
+        Author::Actor(identity) => identity.printable_username(),
+        Author::Operator | Author::Unresolved => String::new(),
     };
     let entries = commit.entries.iter().map(|entry| Entry::of(entry));
-    Live::new(author, commit.target, entries.collect(), request_message).into_value()
+    Live::new(&author, commit.target, entries.collect(), request_message).into_value()
 }
 
 fn word(

@@ -45,6 +45,7 @@ fn alice() -> Author {
         username: "alice".to_owned(),
         display_name: Some("Alice Smith".to_owned()),
         email: None,
+        impersonated_by: None,
     })
 }
 
@@ -340,6 +341,7 @@ fn b135_what_a_value_says_is_printed_and_never_evaluated() {
             username: "{{.Nope}} # not a comment".to_owned(),
             display_name: None,
             email: None,
+            impersonated_by: None,
         }),
         target: &name("shop"),
         entries: &[&removal("web")],

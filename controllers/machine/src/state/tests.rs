@@ -96,6 +96,7 @@ fn author(name: &str) -> Author {
         username: name.to_owned(),
         display_name: None,
         email: None,
+        impersonated_by: None,
     })
 }
 

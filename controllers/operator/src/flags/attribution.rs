@@ -5,18 +5,18 @@ use std::time::Duration;
 use clap::ArgAction::Set;
 use clap::{Args, ValueEnum};
 
-use super::BOOL;
 use super::value::{duration, go_bool, positive_count, positive_duration, trimmed};
+use super::{BOOL, Flags};
 
 /// Whether authors are looked up in audit events, and how long a change waits for its own.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Attribution")]
 pub struct AttributionFlags {
-    /// Name the author of a commit from the audit events of the cluster.
+    /// Name the author of a commit from audit events; off unless this flag, an audit certificate or `--audit-insecure` is given.
     #[arg(long, value_name = BOOL, default_value = "true", value_parser = go_bool, action = Set)]
     pub author_attribution: bool,
 
-    /// What carries audit facts to the watches; memory loses them at a restart and serves one replica.
+    /// What carries audit facts to the watches; memory loses them at a restart, serves one replica, and is the default without `--redis-addr`.
     #[arg(long, value_name = "TRANSPORT", default_value = "redis")]
     pub author_attribution_transport: Transport,
 
@@ -54,6 +54,22 @@ pub struct AttributionFlags {
 pub enum Transport {
     /// Redis streams.
     Redis,
-    /// A ring buffer in this process.
+    /// A queue in this process.
     Memory,
+}
+
+/// Checks whether attribution or its listener is mentioned. `given` says whether a flag is on the command line.
+pub(super) fn is_asked_for(flags: &Flags, given: &dyn Fn(&str) -> bool) -> bool {
+    let ingress = &flags.ingress;
+    given("author_attribution") || ingress.audit_cert_path.is_some() || ingress.audit_insecure
+}
+
+/// Drops the default Redis address, which nobody chose, and with it the default transport.
+pub(super) fn drop_default_redis(flags: &mut Flags, given: &dyn Fn(&str) -> bool) {
+    if !given("redis_addr") {
+        flags.redis.redis_addr.clear();
+        if !given("author_attribution_transport") {
+            flags.attribution.author_attribution_transport = Transport::Memory;
+        }
+    }
 }

@@ -24,6 +24,7 @@ pub(super) fn problems(
         caps_are_ordered(flags),
         route_annotation_needs_attribution(flags),
         audit_needs_a_certificate(flags, given),
+        route_binding_needs_tls(flags),
         metrics_need_a_guard(flags),
         api_certificate(flags),
         timeouts_are_ordered(flags),
@@ -125,8 +126,18 @@ fn route_annotation_needs_attribution(flags: &Flags) -> Option<JointProblem> {
     )
 }
 
-/// Attribution is on by default and goes on without names while it cannot work, so its listener is judged
-/// only when a person asked for it.
+fn route_binding_needs_tls(flags: &Flags) -> Option<JointProblem> {
+    if !flags.ingress.audit_bind_routes || !flags.ingress.audit_insecure {
+        return None;
+    }
+    problem(
+        &["--audit-bind-routes", "--audit-insecure"],
+        "true".to_owned(),
+        "false with --audit-insecure, because senders then show no certificate",
+    )
+}
+
+/// Attribution stays off unless it is asked for, so its listener is checked only then.
 fn audit_needs_a_certificate(flags: &Flags, given: &dyn Fn(&str) -> bool) -> Option<JointProblem> {
     let ingress = &flags.ingress;
     let asked = flags.attribution.author_attribution && given("author_attribution");

@@ -45,6 +45,10 @@ pub struct IngressFlags {
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub audit_insecure: bool,
 
+    /// Let a sender post only to the routes that its certificate's common name or organizations name.
+    #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
+    pub audit_bind_routes: bool,
+
     /// Largest audit request that is read.
     #[arg(long, value_name = "BYTES", default_value = "10485760", value_parser = positive_count)]
     pub audit_max_request_body_bytes: u32,

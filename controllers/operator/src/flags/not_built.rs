@@ -24,55 +24,23 @@ impl fmt::Display for NotBuilt {
     }
 }
 
-const ATTRIBUTION: &str = "commits carry the configured author, not the person behind the change";
-const AUDIT: &str = "no audit events are received";
-const REDIS: &str =
-    "nothing is kept in Redis, and a restart replays every watch from its beginning";
 const SAVES: &str = "CommitRequests are neither served nor deleted";
 const METRICS_TLS: &str = "metrics are served without TLS";
 const STACKS: &str = "a log line carries the chain of causes instead of a stack trace";
 
 /// Each flag, and what happens instead.
-const TABLE: [NotBuilt; 32] = {
+const TABLE: [NotBuilt; 7] = {
     const fn row(flag: &'static str, instead: &'static str) -> NotBuilt {
         NotBuilt { flag, instead }
     }
     [
-        row("--author-attribution", ATTRIBUTION),
-        row("--author-attribution-transport", ATTRIBUTION),
-        row("--author-attribution-ttl", ATTRIBUTION),
-        row("--author-attribution-grace", ATTRIBUTION),
-        row("--author-attribution-max-facts-per-type", ATTRIBUTION),
-        row("--author-attribution-max-facts", ATTRIBUTION),
-        row("--author-attribution-collection-window", ATTRIBUTION),
-        row("--author-attribution-collection-uid-cap", ATTRIBUTION),
-        row(
-            "--author-attribution-audit-route-annotation-key",
-            ATTRIBUTION,
-        ),
-        row("--audit-bind-address", AUDIT),
-        row("--audit-cert-path", AUDIT),
-        row("--audit-cert-name", AUDIT),
-        row("--audit-cert-key", AUDIT),
-        row("--audit-client-ca-path", AUDIT),
-        row("--audit-client-ca-name", AUDIT),
-        row("--audit-insecure", AUDIT),
-        row("--audit-max-request-body-bytes", AUDIT),
-        row("--audit-read-timeout", AUDIT),
-        row("--audit-write-timeout", AUDIT),
-        row("--audit-idle-timeout", AUDIT),
-        row("--redis-addr", REDIS),
-        row("--redis-username", REDIS),
-        row("--redis-db", REDIS),
-        row("--redis-key-prefix", REDIS),
-        row("--redis-insecure", REDIS),
         row("--commit-request-ttl", SAVES),
         row("--metrics-cert-path", METRICS_TLS),
         row("--metrics-cert-name", METRICS_TLS),
         row("--metrics-cert-key", METRICS_TLS),
         row(
             "--enable-http2",
-            "no listener that it concerns is served yet",
+            "the listeners that it concerns speak HTTP/1.1 only",
         ),
         row(
             "--replica-count",
@@ -82,7 +50,7 @@ const TABLE: [NotBuilt; 32] = {
     ]
 };
 
-/// Returns what was asked for beyond the defaults, and attribution wherever it is on.
+/// Returns what was asked for beyond the defaults.
 pub(super) fn asked_for(matches: &ArgMatches) -> Vec<NotBuilt> {
     TABLE
         .iter()
@@ -106,10 +74,6 @@ fn is_asked_for(flag: &str, matches: &ArgMatches) -> bool {
     // A boolean is asked for where it is true, whether by default or by hand.
     if let Ok(Some(asked)) = matches.try_get_one::<bool>(&id) {
         return *asked;
-    }
-    if flag == "--redis-addr" {
-        // Its default is an address too, so only what a person wrote counts, unless it switches Redis off.
-        return given(&id, matches) && values(&id).iter().any(|value| !value.trim().is_empty());
     }
     given(&id, matches) && values(&id) != defaults(&id)
 }

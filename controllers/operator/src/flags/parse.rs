@@ -10,7 +10,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 
 use super::value::byte_size;
-use super::{CommandLine, NotBuilt, ValidationError, check, command, not_built};
+use super::{CommandLine, NotBuilt, ValidationError, attribution, check, command, not_built};
 use crate::environment::Environment;
 
 /// What the command line asks for.
@@ -66,11 +66,19 @@ pub fn parse(words: impl IntoIterator<Item = String>, environment: &Environment)
         .iter()
         .map(|problem| problem.field.clone())
         .collect();
+    let attribution_asked_for = attribution::is_asked_for(&line.flags, &given);
+    if attribution_asked_for {
+        attribution::drop_default_redis(&mut line.flags, &given);
+    }
     if line.command.is_none() {
         let joint = check::problems(&line.flags, environment, &given);
         problems.extend(joint.into_iter().filter_map(|(fields, problem)| {
             (!fields.iter().any(|field| unread.contains(*field))).then_some(problem)
         }));
+    }
+    if !attribution_asked_for {
+        line.flags.attribution.author_attribution = false;
+        attribution::drop_default_redis(&mut line.flags, &given);
     }
     if problems.is_empty() {
         let notices = not_built::asked_for(&matches);

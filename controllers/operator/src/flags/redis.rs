@@ -1,5 +1,7 @@
 //! Flags about the optional Redis. Its password comes from the environment only.
 
+use std::path::PathBuf;
+
 use clap::ArgAction::Set;
 use clap::Args;
 
@@ -10,7 +12,7 @@ use super::value::{database_number, go_bool, redis_address, redis_key_prefix, tr
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Redis")]
 pub struct RedisFlags {
-    /// Redis or Valkey for audit facts and watch cursors; empty for none.
+    /// Redis or Valkey for audit facts; used only when this flag is given.
     #[arg(long, value_name = "HOST:PORT", default_value = "valkey:6379", value_parser = redis_address)]
     pub redis_addr: String,
 
@@ -25,6 +27,10 @@ pub struct RedisFlags {
     /// First part of every key, so that several operators can share one Redis.
     #[arg(long, value_name = "PREFIX", default_value = "gitops-reverser", value_parser = redis_key_prefix)]
     pub redis_key_prefix: String,
+
+    /// PEM file with the CA of Redis's certificate, instead of the system's CAs.
+    #[arg(long, value_name = "FILE")]
+    pub redis_ca_file: Option<PathBuf>,
 
     /// Speak to Redis without TLS.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]

@@ -152,6 +152,7 @@ fn reconciler_settings(settings: &Settings) -> reconcilers::Settings {
         default_known_hosts: settings.git.default_known_hosts.clone(),
         allow_missing_known_hosts: settings.git.allow_missing_known_hosts,
         git_proxy: ProxyPolicy::FromEnvironment,
+        attribution: settings.resolver.clone(),
         git_limits: Limits {
             call_timeout: settings.git.call_timeout,
             ..Limits::RECOMMENDED

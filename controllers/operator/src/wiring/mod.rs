@@ -6,6 +6,7 @@
 //! served through the aggregator.
 
 pub(crate) mod api_availability;
+mod attribution;
 mod control;
 mod extension_api;
 mod push_receiver;
@@ -18,6 +19,7 @@ use prometheus::Registry;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use self::attribution::Attribution;
 use crate::flags::value::Listen;
 use crate::metrics::Metrics;
 use crate::servers::{self, Readiness, health, scrape};
@@ -29,7 +31,7 @@ use extension_api::ExtensionApi;
 ///
 /// # Errors
 /// Returns why a part could not be started, or which part ended on its own.
-pub async fn run(settings: Settings, shutdown: CancellationToken) -> anyhow::Result<()> {
+pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow::Result<()> {
     let readiness = match settings.api.listen {
         Listen::Off => Readiness::without_api(),
         Listen::At(_) => Readiness::waiting_for_api(),
@@ -37,6 +39,7 @@ pub async fn run(settings: Settings, shutdown: CancellationToken) -> anyhow::Res
     let directory = DirectoryWriter::new();
     let directory_reader = directory.reader();
     let mut metrics = Metrics::register(&readiness, &directory_reader)?;
+    let mut attribution = Attribution::start(&mut settings, &metrics).await?;
     let client = reconcilers::own_client(settings.source.kubeconfig.as_deref())
         .await
         .context(
@@ -54,11 +57,13 @@ pub async fn run(settings: Settings, shutdown: CancellationToken) -> anyhow::Res
         () = shutdown.cancelled() => None,
         error = control.failed() => Some(error),
         error = api.failed() => Some(error),
+        error = attribution.failed() => Some(error),
     };
     readiness.shut_down();
     api.deregister().await;
     control.stop().await;
     api.stop().await;
+    attribution.stop().await;
     last.cancel();
     while let Some(ended) = servers.join_next().await {
         ended?;

@@ -75,10 +75,14 @@ async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Re
     let Some(stamp) = observed.connection.stamp() else {
         return Ok(());
     };
+    let Ok(route) = super::route::of(&observed.place, &observed.object) else {
+        return Ok(());
+    };
+    let resolver = context.settings.attribution.clone();
     let order = SourceOrder {
         key: observed.key.clone(),
         stamp: stamp.to_owned(),
-        connection,
+        connection: connection.with_audit_route(resolver, route.to_string()),
     };
     context.fleet.keep_source(order).await?;
     memory.stamp = Some(stamp.to_owned());

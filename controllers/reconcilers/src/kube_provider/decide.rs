@@ -7,7 +7,7 @@ use crds::kube_provider::KubeProviderStatus;
 use policy::{ConditionSet, Summary, Verdict};
 
 use super::observe::{Connection, Observed};
-use super::route;
+use super::{audit_facts, route};
 use crate::convert::conditions;
 use crate::settings::Settings;
 
@@ -29,6 +29,12 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
     let mut set = ConditionSet::new("the connection is valid");
     validated(observed, settings, &mut set);
     let route = audit_route(observed, &mut set);
+    let awaits_facts = match (&settings.attribution, &route) {
+        (Some(resolver), Some(route)) => {
+            !audit_facts::note(observed, route, resolver.route_status(route), &mut set)
+        }
+        _ => false,
+    };
     let summary = set.summary();
     let mut status = KubeProviderStatus {
         conditions: conditions::finish(&set, &before.conditions, generation, observed.now),
@@ -43,6 +49,7 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         status,
         usable: summary == Summary::Ready,
         next: match summary {
+            Summary::Ready if awaits_facts => settings.converging,
             Summary::Ready if observed.object.spec.secret_ref.is_some() => {
                 settings.steady.min(KUBECONFIG_POLL_INTERVAL)
             }

@@ -1,6 +1,7 @@
 //! KubeProvider: may this connection be used, and is what it says a connection at all?
 
 mod apply;
+mod audit_facts;
 mod decide;
 mod kubeconfig;
 mod observe;

@@ -76,7 +76,14 @@ async fn connection(
     object: &KubeProvider,
 ) -> Result<Connection, Failure> {
     // A provider that is deleted and made again is a new connection, so its own incarnation counts too.
-    let own = object.uid().unwrap_or_default();
+    let mut own = object.uid().unwrap_or_default();
+    // Watches read the facts of one route, so another route needs new ones.
+    if let (Some(_), Ok(route)) = (
+        &context.settings.attribution,
+        super::route::of(place, object),
+    ) {
+        own = format!("{own} {route}");
+    }
     let Some(reference) = &object.spec.secret_ref else {
         return Ok(Connection::InCluster { stamp: own });
     };

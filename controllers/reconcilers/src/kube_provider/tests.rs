@@ -25,6 +25,7 @@ fn settings(consent: &str) -> Settings {
         default_known_hosts: None,
         allow_missing_known_hosts: false,
         git_proxy: ProxyPolicy::Direct,
+        attribution: None,
         git_limits: Limits::RECOMMENDED,
         namespace: model::Namespace::new("ops").unwrap(),
         instance: "test".to_owned(),
@@ -143,4 +144,44 @@ fn a_default_route_belongs_to_its_own_provider_however_young() {
     assert_eq!(status.audit_route.as_deref(), Some("platform.local"));
     let other = observed(&squatter, &[&own], in_cluster());
     assert_eq!(outcome(&other, "evil/local").1, "False=AuditRouteConflict");
+}
+
+#[test]
+fn audit_facts_latch_per_route_and_an_unused_route_names_the_likely_typo() {
+    use attribution::RouteStatus;
+
+    let condition = |object: &Arc<KubeProvider>, route: &str, seen: RouteStatus| {
+        let mut set = policy::ConditionSet::new("fine");
+        super::audit_facts::note(&observed(object, &[], in_cluster()), route, seen, &mut set);
+        assert_eq!(set.summary(), policy::Summary::Ready);
+        let all = crate::convert::conditions::finish(&set, &[], None, 0);
+        all.into_iter()
+            .find(|one| one.type_ == "AuditFactsReceived")
+            .unwrap()
+    };
+    let mut object = provider("ops", None, "2025-01-01T00:00:00Z");
+    let active_routes = vec!["cluster-a".to_owned()];
+    let unused = condition(
+        &object,
+        "ops.local",
+        RouteStatus::RouteUnused { active_routes },
+    );
+    assert_eq!(
+        (&*unused.status, &*unused.reason),
+        ("Unknown", "RouteUnused")
+    );
+    assert!(unused.message.ends_with("(1): cluster-a"), "{unused:?}");
+
+    let received = condition(
+        &object,
+        "ops.local",
+        RouteStatus::Received { first_at: 1000 },
+    );
+    assert_eq!(received.status, "True");
+    let status = Arc::make_mut(&mut object).status.get_or_insert_default();
+    status.audit_route = Some("ops.local".to_owned());
+    status.conditions = vec![received.clone()];
+    let after_restart = |route| condition(&object, route, RouteStatus::NoAuditDelivery);
+    assert_eq!(after_restart("ops.local"), received);
+    assert_eq!(after_restart("other").reason, "NoAuditDelivery");
 }

@@ -230,6 +230,7 @@ fn settings() -> Settings {
         default_known_hosts: None,
         allow_missing_known_hosts: false,
         git_proxy: ProxyPolicy::Direct,
+        attribution: None,
         git_limits: Limits::RECOMMENDED,
         namespace: model::Namespace::new("ops").expect("because the name is valid"),
         instance: "test".to_owned(),

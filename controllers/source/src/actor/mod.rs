@@ -24,12 +24,11 @@ use tokio_util::sync::CancellationToken;
 use crate::api_error::ApiError;
 use crate::catalog::schemas::{self, Schemas};
 use crate::catalog::{Scan, TypeCatalogView, discovery, informers};
-use crate::connection::Connection;
+use crate::connection::{AuditRoute, Connection};
 use crate::handle::{Command, Inbox};
 use crate::metrics::{Metrics, PlanTrigger, RefreshOutcome};
 use crate::settings::Settings;
 use crate::sink::Sink;
-use crate::watch::author::AuthorResolver;
 use crate::watch::connection::KubeCollection;
 use crate::watch::progress::Progress;
 use crate::watch::run::{CollectionWatch, WatchEnd};
@@ -97,6 +96,7 @@ enum Finished {
 struct Actor {
     key: KubeProviderKey,
     client: Client,
+    audit_route: AuditRoute,
     settings: Arc<Settings>,
     publishers: Publishers,
     clock: Clock,
@@ -122,6 +122,7 @@ impl Actor {
             api_changes: informers::api_changes(&source.connection),
             api_changed: false,
             client: source.connection.0,
+            audit_route: source.connection.2,
             state: State::new(&settings),
             settings,
             publishers: source.publishers,
@@ -332,10 +333,10 @@ impl Actor {
                 &self.settings,
             ),
             metrics: self.metrics.watch(&key.target, &served),
+            author: self.audit_route.authors(&served),
             served: Arc::new(served),
             wildcard_only,
             sink,
-            author: AuthorResolver::default(),
             settings: Arc::clone(&self.settings),
             clock: Arc::clone(&self.clock),
             progress,

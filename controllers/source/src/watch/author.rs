@@ -1,24 +1,122 @@
-//! Whom a change is credited to.
+//! Holds each change back until its author is known.
+//!
+//! Changes of different objects wait concurrently and may overtake each other. Those of one object keep their order.
 
-use model::{Author, Change};
+use std::collections::hash_map::Entry;
+use std::collections::{HashMap, VecDeque};
 
-/// Answers who made a change.
-///
-/// Nobody can be asked yet, so there is one answer. Whoever adds another one has to keep the order of the
-/// events of one object and may let other objects go on meanwhile (D30); a cursor must not pass an event
-/// that still waits.
-#[derive(Debug, Clone, Copy, Default)]
+use attribution::{Query, WatchResolver};
+use futures::future::{self, BoxFuture};
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use model::{Author, Delivery, Millis, ResourceId};
+use tokio_util::sync::CancellationToken;
+
+use super::session::WatchEvent;
+
+/// Bytes of held changes at which a watch stops reading.
+const MAX_HELD_BYTES: usize = 16 << 20;
+/// What a held change takes beside its content.
+const BYTES_PER_CHANGE: usize = 1024;
+
+/// Where the authors of a watch's changes come from.
+#[derive(Debug, Clone)]
 pub(crate) enum AuthorResolver {
-    /// Every change is the operator's own.
-    #[default]
+    /// Attribution is off: the operator is the author, and nothing is held back.
     Operator,
+    /// Audit facts name the author.
+    Audit(WatchResolver),
 }
 
 impl AuthorResolver {
-    /// Names the author of one change.
-    pub(crate) fn author(self, _change: &Change) -> Author {
-        match self {
-            Self::Operator => Author::Operator,
+    /// Takes from a live event what is needed to find its author, before sanitizing removes it.
+    pub(super) fn query(
+        &self,
+        event: &WatchEvent,
+        has_selector: bool,
+        now: Millis,
+    ) -> Option<Query> {
+        let (object, deleted) = match (self, event) {
+            (Self::Operator, _) | (_, WatchEvent::Bookmark { .. }) => return None,
+            (_, WatchEvent::Added(object) | WatchEvent::Modified(object)) => (object, false),
+            (_, WatchEvent::Deleted(object)) => (object, true),
+        };
+        let seen_at = now.cast_signed().saturating_mul(1000);
+        Some(Query::new(object, deleted, has_selector, seen_at))
+    }
+
+    /// Starts the lookup; `None` when attribution is off. A cancelled lookup ends at once.
+    pub(super) fn look_up(
+        &self,
+        query: Option<Query>,
+        cancel: &CancellationToken,
+    ) -> Option<BoxFuture<'static, Author>> {
+        let Self::Audit(resolver) = self else {
+            return None;
+        };
+        // A removal among initial events has no query.
+        let Some(query) = query else {
+            return Some(future::ready(Author::Unresolved).boxed());
+        };
+        let (author, cancel) = (resolver.resolve(query), cancel.clone());
+        Some(Box::pin(async move {
+            tokio::select! {
+                biased;
+                author = author => author,
+                () = cancel.cancelled() => Author::Unresolved,
+            }
+        }))
+    }
+}
+
+type Lookup = BoxFuture<'static, Delivery>;
+
+/// The changes of one watch that wait for their author.
+#[derive(Default)]
+pub(super) struct Held {
+    /// The oldest change of each object.
+    first: FuturesUnordered<Lookup>,
+    /// The later changes; an object has an entry until its last change is released.
+    later: HashMap<ResourceId, VecDeque<Lookup>>,
+    bytes: usize,
+}
+
+impl Held {
+    /// Holds a delivery until `author` answers.
+    pub(super) fn push(&mut self, delivery: Delivery, author: BoxFuture<'static, Author>) {
+        self.bytes += delivery.size() + BYTES_PER_CHANGE;
+        let queue = self.later.entry(delivery.object_id().clone());
+        let lookup = author.map(|author| Delivery { author, ..delivery }).boxed();
+        match queue {
+            Entry::Occupied(mut queue) => queue.get_mut().push_back(lookup),
+            Entry::Vacant(queue) => {
+                queue.insert(VecDeque::new());
+                self.first.push(lookup);
+            }
         }
+    }
+
+    /// Returns the next change whose author is settled, or `None` when none is waiting. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Option<Delivery> {
+        let delivery = self.first.next().await?;
+        self.bytes -= delivery.size() + BYTES_PER_CHANGE;
+        Some(delivery)
+    }
+
+    /// Lets the object's next change follow, once the sink has the one before. Without that one, the next author
+    /// would be credited with both.
+    pub(super) fn released(&mut self, id: &ResourceId) {
+        match self.later.get_mut(id).and_then(VecDeque::pop_front) {
+            Some(lookup) => self.first.push(lookup),
+            None => drop(self.later.remove(id)),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.later.is_empty()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes >= MAX_HELD_BYTES
     }
 }

@@ -4,16 +4,17 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use attribution::Query;
 use board::StreamState;
-use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
-use model::{Change, Collection, Delivery, ServedType, Snapshot, TargetKey};
+use futures::{FutureExt, StreamExt};
+use model::{Author, Change, Collection, Delivery, ServedType, Snapshot, TargetKey};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::author::AuthorResolver;
+use super::author::{AuthorResolver, Held};
 use super::connection::{CollectionApi, EventStream};
 use super::initial_events;
 use super::pace;
@@ -94,6 +95,8 @@ type Flow<T = ()> = Result<T, Ended>;
 struct Delivering {
     session: Session,
     on_their_way: FuturesOrdered<BoxFuture<'static, Handover>>,
+    /// Changes that wait for their author. The session counts them as handed over, so the cursor stays behind them.
+    held: Held,
 }
 
 /// Where a watch is across its connections, beside what its session knows.
@@ -115,6 +118,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let mut handing = Delivering {
             session: Session::new(Arc::clone(&self.served)).wildcard_only(self.wildcard_only),
             on_their_way: FuturesOrdered::new(),
+            held: Held::default(),
         };
         let mut course = Position {
             observation: Observation::InitialEvents,
@@ -339,6 +343,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 Some(handed) = handing.on_their_way.next() => {
                     self.conclude(&mut handing.session, handed)?;
                 }
+                Some(delivery) = handing.held.next() => self.send(handing, delivery).await?,
                 event = tokio::time::timeout(silence, stream.next()) => return match event {
                     Ok(Some(event)) => Ok(event?),
                     Ok(None) => Err(Ended::Closed),
@@ -350,10 +355,12 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     async fn handle(&self, handing: &mut Delivering, event: WatchEvent, started: Instant) -> Flow {
+        let has_selector = !self.collection.selector.selects_all();
+        let query = self.author.query(&event, has_selector, (self.clock)().wall);
         match handing.session.on_event(event) {
             Step::Collected { received } => self.progress.replaying(received),
             Step::Skipped(skip) => self.metrics.event(outcome(skip)),
-            Step::Deliver(change, receipt) => self.deliver(handing, change, receipt).await?,
+            Step::Deliver(change, receipt) => self.deliver(handing, change, query, receipt).await?,
             Step::Snapshot {
                 set,
                 resource_version,
@@ -363,24 +370,43 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     .await?;
                 self.metrics.replayed(started.elapsed());
                 while let Some((change, receipt)) = handing.session.next_deferred() {
-                    self.deliver(handing, change, receipt).await?;
+                    self.deliver(handing, change, None, receipt).await?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Hands a change over, and reads on before it is accepted unless too many are on their way.
-    async fn deliver(&self, handing: &mut Delivering, change: Change, receipt: Receipt) -> Flow {
-        let author = self.author.author(&change);
+    /// Passes a change on, at once or when its author is known. Waits only while too much is held or on its way.
+    async fn deliver(
+        &self,
+        handing: &mut Delivering,
+        change: Change,
+        query: Option<Query>,
+        receipt: Receipt,
+    ) -> Flow {
         let delivery = Delivery {
             target: self.target.clone(),
             collection: self.collection.clone(),
             change,
-            author,
+            author: Author::Operator,
         };
-        let acceptance = self.hand_over(self.sink.enqueue(delivery)).await?;
         handing.session.handed_over(receipt);
+        let Some(author) = self.author.look_up(query, &self.cancel) else {
+            return self.send(handing, delivery).await;
+        };
+        handing.held.push(delivery, author);
+        while handing.held.is_full() {
+            self.advance(handing).await?;
+        }
+        Ok(())
+    }
+
+    /// Hands a change to the sink, and returns before it is accepted unless too many are on their way.
+    async fn send(&self, handing: &mut Delivering, delivery: Delivery) -> Flow {
+        let id = delivery.object_id().clone();
+        let acceptance = self.hand_over(self.sink.enqueue(delivery)).await?;
+        handing.held.released(&id);
         handing.on_their_way.push_back(acceptance.0);
         if handing.on_their_way.len() >= MAX_IN_FLIGHT {
             self.oldest_accepted(handing).await?;
@@ -388,12 +414,38 @@ impl<A: CollectionApi> CollectionWatch<A> {
         Ok(())
     }
 
-    /// Waits until everything that was handed over is accepted.
+    /// Waits until everything that was held or handed over is accepted.
     async fn all_accepted(&self, handing: &mut Delivering) -> Flow {
-        while !handing.on_their_way.is_empty() {
-            self.oldest_accepted(handing).await?;
+        while !handing.on_their_way.is_empty() || !handing.held.is_empty() {
+            if let Err(ended) = self.advance(handing).await {
+                self.flush(&mut handing.held);
+                return Err(ended);
+            }
         }
         Ok(())
+    }
+
+    /// Waits until one change is accepted or gets its author.
+    async fn advance(&self, handing: &mut Delivering) -> Flow {
+        tokio::select! {
+            biased;
+            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
+            Some(handed) = handing.on_their_way.next() => self.conclude(&mut handing.session, handed),
+            Some(delivery) = handing.held.next() => self.send(handing, delivery).await,
+        }
+    }
+
+    /// Gives the sink as much of what is held as it takes without waiting; a later snapshot would not repeat an
+    /// observed removal. Waiting could put a change behind the snapshot of the watch that replaces this one.
+    fn flush(&self, held: &mut Held) {
+        let all = async {
+            while let Some(delivery) = held.next().await {
+                let id = delivery.object_id().clone();
+                drop(self.sink.enqueue(delivery).await);
+                held.released(&id);
+            }
+        };
+        tokio::task::unconstrained(all).now_or_never();
     }
 
     async fn oldest_accepted(&self, handing: &mut Delivering) -> Flow {

@@ -126,6 +126,10 @@ impl Sink for Branch {
             Change::Upsert { operation, .. } => format!("{} {id}", operation.as_str()),
             Change::Remove { .. } => format!("DELETE {id}"),
         };
+        let what = match &delivery.author {
+            model::Author::Operator => what,
+            author => format!("{what} by {}", author.kind()),
+        };
         self.take(what).boxed()
     }
 
@@ -180,6 +184,13 @@ struct Bench {
 
 impl Bench {
     fn start(answers: impl IntoIterator<Item = Answer>) -> Self {
+        Self::attributed(answers, None)
+    }
+
+    fn attributed(
+        answers: impl IntoIterator<Item = Answer>,
+        resolver: Option<&attribution::Resolver>,
+    ) -> Self {
         let api = Script::default();
         api.answers.lock().unwrap().extend(answers);
         let (told, receiver) = mpsc::unbounded_channel();
@@ -216,11 +227,13 @@ impl Bench {
                 scope: Scope::Namespace(namespace),
                 selector: Selector::everything(),
             },
+            author: resolver.map_or(AuthorResolver::Operator, |resolver| {
+                AuthorResolver::Audit(resolver.for_watch("r", &served))
+            }),
             served: Arc::new(served),
             wildcard_only: false,
             api: api.clone(),
             sink: Arc::clone(&branch) as Arc<dyn Sink>,
-            author: AuthorResolver::Operator,
             settings: Arc::new(Settings::documented(Sensitivity::default(), Vec::new())),
             clock: Arc::new(|| Now {
                 monotonic: 0,
@@ -332,6 +345,50 @@ async fn a_stream_that_ends_goes_on_where_it_was() {
     assert_eq!(bench.counted("watch_recovery_total", "cursor_resume"), 2.0);
     assert_eq!(bench.counted("watch_events_total", "routed"), 3.0);
     assert_eq!(bench.stopped().await, WatchEnd::Stopped);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_that_waits_for_its_author_holds_back_only_its_object_and_the_cursor() {
+    let settings = attribution::Settings {
+        ttl: Duration::from_secs(600),
+        grace: Duration::from_secs(100),
+        max_facts_per_type: 10,
+        max_facts: 10,
+        collection_window: Duration::from_secs(30),
+    };
+    let metrics = attribution::Metrics::register(&mut Registrar::new("test")).unwrap();
+    let resolver = attribution::Resolver::new(settings, metrics);
+    let fact = |name: &str, version: &str| attribution::Fact {
+        started_at: 0,
+        finished_at: 0,
+        route: "r".to_owned(),
+        type_id: TypeId::new("", "configmaps"),
+        namespace: "a".to_owned(),
+        name: name.to_owned(),
+        uid: name.to_owned(),
+        resource_version: version.to_owned(),
+        author: model::Identity::named("ann"),
+        action: attribution::Action::Update,
+    };
+    resolver.insert(vec![fact("a", "5"), fact("b", "6"), fact("d", "8")]);
+    let removal = WatchEvent::Deleted(object("b", 7));
+    let answers = [
+        Answer::Closing(vec![end(3), added("a", 4), modified("a", 5), added("b", 6)]),
+        Answer::Stream(vec![removal, added("d", 8)]),
+    ];
+    let mut bench = Bench::attributed(answers, Some(&resolver));
+    assert_eq!(bench.told().await, "snapshot [] at 3");
+    assert_eq!(bench.told().await, "CREATE b by user");
+    tokio::time::sleep(Duration::from_secs(50)).await;
+    assert_eq!(bench.api.requests(), ["replay"]);
+    assert_eq!(bench.told().await, "CREATE a by unresolved");
+    assert_eq!(bench.told().await, "UPDATE a by user");
+    assert_eq!(bench.told().await, "CREATE d by user");
+    assert_eq!(bench.api.requests(), ["replay", "resume 6"]);
+    // A stop does not lose the removal that is still held.
+    bench.cancel.cancel();
+    assert_eq!(bench.ended().await, WatchEnd::Stopped);
+    assert_eq!(bench.told.try_recv().unwrap(), "DELETE b by unresolved");
 }
 
 #[tokio::test(start_paused = true)]

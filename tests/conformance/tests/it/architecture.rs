@@ -31,7 +31,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "machine",
         ],
     ),
-    ("source", &["model", "policy", "board"]),
+    ("attribution", &["model", "board"]),
+    ("audit", &["model", "board", "attribution"]),
+    ("source", &["model", "policy", "board", "attribution"]),
     // `manifests` for the catalog of kinds that a source hands to a branch writer.
     (
         "fleet",
@@ -45,6 +47,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "manifests",
             "sops",
             "policy",
+            "attribution",
             "crds",
             "board",
             "branch",
@@ -78,6 +81,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "manifests",
             "sops",
             "policy",
+            "attribution",
+            "audit",
             "repository",
             "board",
             "branch",

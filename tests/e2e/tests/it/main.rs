@@ -14,6 +14,7 @@ mod documents;
 mod plan;
 mod rng;
 
+mod attribution;
 mod audit;
 mod bursts;
 mod chart;

@@ -100,6 +100,7 @@ pub fn commit(rng: &mut Rng) -> Commit {
             username: username.to_owned(),
             display_name: None,
             email: None,
+            impersonated_by: None,
         })
     };
     let mut told = ShownValue {

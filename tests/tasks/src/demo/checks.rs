@@ -19,8 +19,18 @@ pub(super) fn check<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<(
     say("bob's object was placed, edited in one line, and removed with its file");
     history(stage, told)?;
     say("the history is linear: one commit for each edit, every push a fast-forward");
-    say(&format!("each of them by {AUTHOR}"));
+    if is_attributed(stage) {
+        say("each of them authored by whoever made the edit: alice or bob");
+    } else {
+        say(&format!("each of them by {AUTHOR}"));
+    }
     Ok(())
+}
+
+/// Checks whether the operator receives audit events.
+pub(super) fn is_attributed<C: Cluster>(stage: &Stage<C>) -> bool {
+    let mut arguments = stage.chart.args.iter();
+    arguments.any(|argument| argument == "--author-attribution=true")
 }
 
 fn one_line_and_its_comment<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<()> {
@@ -83,11 +93,23 @@ fn history<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<()> {
             update.new
         );
     }
-    let authors = git(&["log", "--format=%an <%ae>", &range])?;
-    ensure!(
-        authors.lines().all(|author| author == AUTHOR),
-        "a commit is by somebody else: {authors}"
-    );
+    for (commit, editor) in [
+        (&told.edited_by_alice, "alice"),
+        (&told.created_by_bob, "bob"),
+        (&told.edited_by_bob, "bob"),
+        (&told.deleted_by_bob, "bob"),
+    ] {
+        let wanted = if is_attributed(stage) {
+            format!("{editor} <{editor}@noreply.cluster.local>")
+        } else {
+            AUTHOR.to_owned()
+        };
+        let author = git(&["log", "-1", "--format=%an <%ae>", commit])?;
+        ensure!(
+            author.trim() == wanted,
+            "commit {commit} should be by {wanted} and is by {author}"
+        );
+    }
     Ok(())
 }
 

@@ -19,6 +19,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
+use e2e::attribution::AuditSetup;
 use e2e::cluster::Cluster;
 use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage};
 use testkit::{ControlPlane, Tool, Tools};
@@ -75,14 +76,22 @@ fn in_own_cluster(arguments: &Arguments, interrupt: &Interrupt) -> Result<Ending
     let prepared = Tools::ensure(WANTED).and_then(|_| {
         heading("Starting");
         let started = Instant::now();
-        let control_plane = ControlPlane::start()?;
-        let value = format!("{}, {}", control_plane.url(), seconds(started.elapsed()));
-        entry("Kubernetes", &value);
+        let audit = AuditSetup::new()?;
+        let stage = audit.prepare(&mut setting(arguments)?)?;
+        let url = stage.control_plane.url();
+        entry(
+            "Kubernetes",
+            &format!("{url}, {}", seconds(started.elapsed())),
+        );
+        entry(
+            "audit",
+            &format!("webhook to 127.0.0.1:{}, with mutual TLS", audit.port),
+        );
         interrupt.check()?;
-        Stage::prepare(&setting(arguments)?, control_plane)
+        Ok((audit, stage))
     });
-    let mut stage = match prepared {
-        Ok(stage) => stage,
+    let (_audit, mut stage) = match prepared {
+        Ok(prepared) => prepared,
         Err(error) => return or_interrupted(Err(error), interrupt),
     };
     let performed = perform(arguments, &mut stage, &[], interrupt);
@@ -155,6 +164,7 @@ fn or_interrupted(outcome: Result<()>, interrupt: &Interrupt) -> Result<Ending> 
 fn setting(arguments: &Arguments) -> Result<Setting> {
     let mut setting = Setting {
         ports: preflight::ports(arguments)?,
+        control_plane: ControlPlane::builder(),
         ..Setting::default()
     };
     let path = format!("{FOLDER}/{WRITTEN_FILE}");
@@ -202,11 +212,16 @@ fn play<C: Cluster>(
 
     let told = story::tell(stage, &editors, interrupt)?;
     story::show_status(stage, views, interrupt)?;
-    heading("Why the commits name neither alice nor bob");
-    say(&format!(
-        "Only the audit log knows who edits; until attribution is set up, {} commits.",
-        checks::AUTHOR
-    ));
+    if !checks::is_attributed(stage) {
+        heading("Why the commits name neither alice nor bob");
+        say(
+            "Authors come from the API server's audit webhook, which the demo does not set up in your",
+        );
+        say(&format!(
+            "cluster (see docs/attribution.md). So {} commits.",
+            checks::AUTHOR
+        ));
+    }
     if arguments.once {
         checks::check(stage, &told)
     } else {

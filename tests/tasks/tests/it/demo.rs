@@ -41,6 +41,8 @@ fn it_checks_itself_and_leaves_nothing() {
     let shown = [
         "-  logLevel: info",
         "+  logLevel: debug",
+        "Author: alice",
+        "Author: bob",
         "kubectl get branchstatuses",
         "ended with 0",
     ];

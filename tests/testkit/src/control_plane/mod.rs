@@ -217,6 +217,11 @@ impl ControlPlane {
         self.write_kubeconfig(person.name(), token_user(&token))
     }
 
+    /// Writes a kubeconfig with any bearer token.
+    pub fn bearer(&self, token: &str) -> Result<Kubeconfig> {
+        self.write_kubeconfig("bearer", token_user(token))
+    }
+
     /// Writes a kubeconfig in which the administrator impersonates the person.
     pub fn impersonating(&self, person: &Person) -> Result<Kubeconfig> {
         let admin = self.pki.issue_admin()?;

@@ -49,6 +49,9 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "gitea", about: "Gitea as the Git host", steps: &[
         Call(build_gitea), Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
     ] },
+    Suite { name: "attribution", about: "authors of 1,000 concurrent edits, and the audit endpoint under overload", steps: &[
+        Tests("e2e", "suite_attribution::", &[]),
+    ] },
     Suite { name: "kills", about: "four series of kill -9 of the operator", steps: &[
         KILL_SERIES, KILL_SERIES, KILL_SERIES, KILL_SERIES,
     ] },

@@ -274,6 +274,7 @@ impl Edit {
                 username: self.by.clone(),
                 display_name: None,
                 email: None,
+                impersonated_by: None,
             }),
         }
     }

@@ -32,7 +32,7 @@ fn refused(words: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn without_a_word_the_documented_defaults_hold_and_only_attribution_is_missed() {
+fn without_a_word_the_documented_defaults_hold_and_attribution_is_off() {
     let (line, notices) = accepted(&[]);
     let flags = line.flags;
     assert_eq!(flags.git.branch_buffer_max_size.bytes(), 8 << 20);
@@ -43,8 +43,30 @@ fn without_a_word_the_documented_defaults_hold_and_only_attribution_is_missed() 
     );
     assert_eq!(flags.servers.metrics_bind_address, Listen::Off);
     assert_eq!(flags.ingress.receiver_bind_address, Listen::Off);
-    assert!(flags.attribution.author_attribution);
-    assert_eq!(notices, ["--author-attribution"]);
+    assert!(!flags.attribution.author_attribution);
+    assert!(notices.is_empty(), "{notices:?}");
+}
+
+#[test]
+fn an_audit_certificate_turns_attribution_on_and_redis_is_used_only_when_it_is_named() {
+    let transport = |words: &[&str]| {
+        let flags = accepted(words).0.flags.attribution;
+        assert!(flags.author_attribution);
+        flags.author_attribution_transport
+    };
+    let certificate = "--audit-cert-path=/tls";
+    assert_eq!(transport(&[certificate]), Transport::Memory);
+    assert_eq!(
+        transport(&[certificate, "--redis-addr=a:1"]),
+        Transport::Redis
+    );
+    let problems = refused(&[certificate, "--author-attribution-transport=redis"]);
+    assert!(problems[0].starts_with("--redis-addr:"), "{problems:?}");
+    let problems = refused(&["--audit-insecure", "--audit-bind-routes"]);
+    assert!(
+        problems[0].starts_with("--audit-bind-routes:"),
+        "{problems:?}"
+    );
 }
 
 #[test]
@@ -206,10 +228,8 @@ fn the_buffer_size_may_come_from_the_environment_and_the_flag_wins() {
 fn a_flag_without_its_feature_says_so_when_it_is_set() {
     let quiet = "--author-attribution=false";
     let cases = [
-        ("--redis-addr=valkey:6379", "--redis-addr"),
         ("--commit-request-ttl=1h", "--commit-request-ttl"),
         ("--replica-count=2", "--replica-count"),
-        ("--audit-cert-path=/tls", "--audit-cert-path"),
     ];
     for (word, flag) in cases {
         assert_eq!(accepted(&[quiet, word]).1, [flag]);

@@ -125,6 +125,22 @@ const REACHES: &[(&str, &str, &str)] = &[
         "--audit-idle-timeout=61s",
     ),
     (
+        "servers.audit.bindRoutes",
+        "true",
+        "--audit-bind-routes=true",
+    ),
+    ("attribution.enabled", "true", "--author-attribution=true"),
+    (
+        "attribution.auditRouteAnnotationKey",
+        r#""a/b""#,
+        "--author-attribution-audit-route-annotation-key=a/b",
+    ),
+    (
+        "queue.redis.tls.caFile",
+        r#""/ca.crt""#,
+        "--redis-ca-file=/ca.crt",
+    ),
+    (
         "attribution.transport",
         r#""memory""#,
         "--author-attribution-transport=memory",
@@ -207,8 +223,6 @@ const REACHES: &[(&str, &str, &str)] = &[
 const NO_FLAGS: &[&str] = &[
     "affinity",
     "applierAccess",
-    "attribution.auditRouteAnnotationKey",
-    "attribution.enabled",
     "deploymentStrategy",
     "env",
     "image",
@@ -233,6 +247,9 @@ const NO_FLAGS: &[&str] = &[
     "resources",
     "securityContext",
     "servers.api.port",
+    "servers.audit.port",
+    "servers.audit.service",
+    "servers.audit.tls",
     "servers.healthProbe.port",
     "servers.metrics.port",
     "servers.metrics.tls",
@@ -248,14 +265,11 @@ const NO_FLAGS: &[&str] = &[
 /// Values that hold a piece of a Pod as Kubernetes defines it.
 const IN_KUBERNETES_FORM: [&str; 3] = ["podSecurityContext", "resources", "securityContext"];
 
-/// Flags that the chart does not pass, because what they belong to is not built.
+/// Flags that the chart does not pass, because their defaults fit or their feature is not built.
 const NOT_FROM_THE_CHART: &[&str] = &[
     "kubeconfig",
     "audit-cert-key",
     "audit-cert-name",
-    "audit-cert-path",
-    "audit-client-ca-name",
-    "audit-client-ca-path",
     "audit-insecure",
     "metrics-cert-key",
     "metrics-cert-name",

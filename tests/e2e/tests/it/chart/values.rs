@@ -27,10 +27,6 @@ fn the_chart_is_clean() {
 fn a_feature_that_is_not_built_is_refused_by_name() {
     let cases = [
         (
-            json!({"attribution": {"enabled": true}}),
-            "attribution.enabled=true",
-        ),
-        (
             json!({"servers": {"metrics": {"tls": {"enabled": true}}}}),
             "servers.metrics.tls.enabled=true",
         ),
@@ -185,4 +181,29 @@ fn nothing_is_listened_for_where_a_server_is_off() {
     let container = &deployment["spec"]["template"]["spec"]["containers"][0];
     assert!(container["ports"].is_null());
     assert!(container["readinessProbe"].is_null());
+}
+
+#[test]
+fn attribution_needs_a_transport_and_gets_certificates_from_whom_the_values_name() {
+    let refused = refusal(&json!({"attribution": {"enabled": true}}));
+    assert!(refused.contains("needs queue.redis.addr"), "{refused}");
+    for (mode, expected) in [
+        ("helm", "Secret Secret Service"),
+        (
+            "cert-manager",
+            "Certificate Certificate Certificate Issuer Issuer Service",
+        ),
+        ("secret", "Service"),
+    ] {
+        let values = json!({
+            "attribution": {"enabled": true, "transport": "memory"},
+            "servers": {"audit": {"tls": {"mode": mode}}},
+        });
+        let chart = render(&Helm::new().unwrap(), &Release::default(), &values).unwrap();
+        let for_audit = |object: &&Value| object["metadata"]["name"].to_string().contains("-audit");
+        let objects = chart.manifests.iter().filter(for_audit);
+        let mut kinds: Vec<_> = objects.flat_map(|object| object["kind"].as_str()).collect();
+        kinds.sort_unstable();
+        assert_eq!(kinds.join(" "), expected);
+    }
 }

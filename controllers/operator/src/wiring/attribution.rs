@@ -1,0 +1,90 @@
+//! The audit listener and the fact follower. They run on every replica.
+
+use std::sync::Arc;
+
+use anyhow::{Context, anyhow};
+use attribution::Resolver;
+use audit::transport::{MemoryTransport, RedisTransport};
+use audit::{Endpoint, Tls, Transport};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use crate::metrics::Metrics;
+use crate::servers;
+use crate::settings::Settings;
+
+/// The tasks of author attribution; none when it is off.
+#[derive(Default)]
+pub(super) struct Attribution {
+    tasks: JoinSet<()>,
+    shutdown: CancellationToken,
+}
+
+impl Attribution {
+    /// Starts the tasks and puts the resolver into `settings`. Does not wait for Redis.
+    pub(super) async fn start(settings: &mut Settings, metrics: &Metrics) -> anyhow::Result<Self> {
+        let mut running = Self::default();
+        if settings.unused_redis {
+            tracing::warn!(
+                "--redis-addr has no effect: only the redis attribution transport uses it"
+            );
+        }
+        let Some(own) = &settings.attribution else {
+            tracing::info!(
+                "author attribution is off; the configured committer authors every commit"
+            );
+            return Ok(running);
+        };
+        let transport: Arc<dyn Transport> = match own.redis.clone() {
+            None => Arc::new(MemoryTransport::default()),
+            Some(mut redis) => {
+                if let Some(path) = &own.redis_ca_file {
+                    let failed = || format!("cannot read --redis-ca-file {}", path.display());
+                    redis.ca = Some(std::fs::read(path).with_context(failed)?);
+                }
+                Arc::new(RedisTransport::new(&redis)?)
+            }
+        };
+        tracing::info!(transport = transport.name(), "author attribution is on");
+        let resolver = Resolver::new(own.resolver, metrics.attribution.clone());
+        running.tasks.spawn(audit::follow(
+            Arc::clone(&transport),
+            resolver.clone(),
+            metrics.audit.clone(),
+            running.shutdown.clone(),
+        ));
+        if let Some(bound) = servers::bind("audit", &own.listen).await? {
+            let tls = own.tls.clone().map(Tls::load).transpose()?;
+            if tls.is_none() {
+                tracing::warn!(
+                    "--audit-insecure: anybody who reaches the audit port can set commit authors"
+                );
+            }
+            let endpoint = Endpoint::new(
+                own.endpoint.clone(),
+                transport,
+                resolver.clone(),
+                metrics.audit.clone(),
+            );
+            let shutdown = running.shutdown.clone();
+            let serve = audit::serve(bound.into_listener(), tls, endpoint, shutdown);
+            running.tasks.spawn(serve);
+        }
+        settings.resolver = Some(resolver);
+        Ok(running)
+    }
+
+    /// Returns once a task has ended before the shutdown.
+    pub(super) async fn failed(&mut self) -> anyhow::Error {
+        match self.tasks.join_next().await {
+            None => std::future::pending().await,
+            Some(Ok(())) => anyhow!("the audit listener or the fact follower ended unexpectedly"),
+            Some(Err(error)) => anyhow!(error).context("author attribution failed"),
+        }
+    }
+
+    pub(super) async fn stop(&mut self) {
+        self.shutdown.cancel();
+        while self.tasks.join_next().await.is_some() {}
+    }
+}
