@@ -552,6 +552,11 @@ spec:
                 - mode
                 - retainedDocuments
                 type: object
+              staleRecipientFiles:
+                description: Number of encrypted files whose recipients differ from their creation rule or, without one, from this target. Absent when there are none.
+                format: int32
+                minimum: 0.0
+                type: integer
               streams:
                 description: How many watches this target has and how far they are.
                 properties:

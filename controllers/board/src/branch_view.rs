@@ -210,6 +210,8 @@ pub struct TargetView {
     pub folder: FolderState,
     /// Which kustomization governs the folder, once a look found out.
     pub layout: Option<LayoutView>,
+    /// Encrypted files whose recipients are outdated, if there are any.
+    pub stale_recipients: Option<StaleRecipients>,
     /// Objects that could not be written and still cannot, with the reason of each.
     pub refused: Vec<Refusal>,
     /// How far the first snapshot of each collection has come.
@@ -281,6 +283,15 @@ impl Retention {
     pub fn type_key(type_id: &TypeId) -> String {
         type_id.to_string()
     }
+}
+
+/// Encrypted files with other recipients than their creation rule or, without one, the target names.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StaleRecipients {
+    /// How many there are.
+    pub files: usize,
+    /// The first one by path.
+    pub first: model::RepoPath,
 }
 
 impl TargetView {

@@ -18,7 +18,7 @@ pub mod source_view;
 pub use branch_view::{
     BaseView, BranchView, CollectionProgress, FolderState, IntakeState, JournalState, LayoutView,
     ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind, PushView,
-    Retention, TargetView, WindowView,
+    Retention, StaleRecipients, TargetView, WindowView,
 };
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
 pub use publish::{Publisher, Reader};

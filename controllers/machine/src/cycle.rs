@@ -118,6 +118,9 @@ pub struct FolderScan {
     pub state: FolderState,
     /// Which kustomization governs it; `None` where there is no folder to look into.
     pub layout: Option<Layout>,
+    /// Its encrypted files with outdated recipients.
+    #[serde(default)]
+    pub stale_recipients: Option<board::StaleRecipients>,
 }
 
 /// A push that was sent and not answered.

@@ -116,6 +116,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
     TargetView {
         folder,
         layout: target.layout.clone(),
+        stale_recipients: target.stale_recipients.clone(),
         refused: target
             .refused
             .values()

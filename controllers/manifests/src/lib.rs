@@ -10,6 +10,7 @@
 //! [`placement`] says where a new document goes; `fidelity` finds what an applier fills in; [`plan`](mod@plan) joins
 //! wishes with documents and makes the edits; [`preview`] shows them.
 
+pub mod encoding;
 mod fidelity;
 pub mod folder;
 pub mod ignore;

@@ -45,11 +45,15 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
         folder: classify(&whole),
         inventory: inventory(&whole),
         builds: builds(disk.tree(), &whole)?,
-        diagnostics: diagnostics(whole.facts()),
+        diagnostics: [
+            diagnostics(whole.facts()),
+            sops_config_notes(disk.tree().files, &folders),
+        ]
+        .concat(),
         suggested_git_targets: folders
             .iter()
             .filter(|folder| folder.accepted)
-            .map(|folder| suggestion(&folder.path))
+            .map(suggestion)
             .collect(),
         folders,
     };
@@ -102,6 +106,7 @@ fn classify(folder: &Folder) -> FolderReport {
         documents: folder.facts().documents,
         files: folder.facts().files,
         layout: LayoutReport::of(&folder.layout()),
+        omits_namespace: folder.omits_namespace(),
     }
 }
 
@@ -224,7 +229,8 @@ fn inventory(folder: &Folder) -> BTreeMap<String, usize> {
 }
 
 /// Returns a GitTarget for the folder. The references have to be filled in.
-fn suggestion(path: &str) -> serde_json::Value {
+fn suggestion(folder: &FolderReport) -> serde_json::Value {
+    let path = &folder.path;
     let name: String = path
         .chars()
         .map(|c| {
@@ -236,7 +242,7 @@ fn suggestion(path: &str) -> serde_json::Value {
         })
         .collect();
     let name = name.trim_matches('-');
-    json!({
+    let mut target = json!({
         "apiVersion": "configbutler.ai/v1alpha3",
         "kind": "GitTarget",
         "metadata": {"name": if name.is_empty() { "repository" } else { name }},
@@ -245,7 +251,34 @@ fn suggestion(path: &str) -> serde_json::Value {
             "kubeProviderRef": {"name": "local", "namespace": "gitops-reverser"},
             "path": path,
         },
-    })
+    });
+    if folder.omits_namespace {
+        target["spec"]["serializeNamespace"] = false.into();
+    }
+    target
+}
+
+/// Warns about each `.sops.yaml` in a plain folder, which Flux can mistake for a manifest.
+fn sops_config_notes(files: &Files, folders: &[FolderReport]) -> Vec<String> {
+    let plain = folders
+        .iter()
+        .filter(|folder| folder.layout.mode == Some("Plain"));
+    let plain = plain.filter_map(|folder| FolderPath::new(folder.path.as_str()).ok());
+    let mut notes = Vec::new();
+    for folder in plain {
+        let below = files.changes_since_below(&Files::default(), &folder);
+        let configs = below
+            .iter()
+            .filter(|file| file.path.file_name() == ".sops.yaml");
+        notes.extend(configs.map(|file| {
+            format!(
+                "{} is in a folder without a kustomization. If a Flux Kustomization applies that folder and its source sets \
+                 spec.ignore, Flux reads the file as a manifest and fails; add .sops.yaml to that ignore list",
+                file.path
+            )
+        }));
+    }
+    notes
 }
 
 fn answer(report: &AnalyzeReport, output: AnalyzeOutput) -> Result<(), Problem> {

@@ -488,13 +488,16 @@ pub(super) fn read_standard_input_once<'a>(
 
 /// Reads a file, or standard input where it is called `-`.
 pub(super) fn read_text(file: &Path) -> Result<String, Problem> {
-    if is_standard_input(file) {
-        let mut text = String::new();
-        return match std::io::stdin().lock().read_to_string(&mut text) {
-            Ok(_) => Ok(text),
-            Err(error) => Err(format!("standard input cannot be read: {error}").into()),
-        };
-    }
-    std::fs::read_to_string(file)
-        .map_err(|error| format!("{} cannot be read: {error}", file.display()).into())
+    let (name, bytes) = if is_standard_input(file) {
+        let mut bytes = Vec::new();
+        let read = std::io::stdin().lock().read_to_end(&mut bytes);
+        ("standard input".to_owned(), read.map(|_| bytes))
+    } else {
+        (file.display().to_string(), std::fs::read(file))
+    };
+    let bytes = bytes.map_err(|error| format!("{name} cannot be read: {error}"))?;
+    let text = manifests::encoding::decode(&bytes).ok_or_else(|| {
+        format!("{name} cannot be read: it is neither UTF-8 nor UTF-16 with a byte order mark")
+    })?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
 }

@@ -1,13 +1,15 @@
 //! `gitops-reverser plan`: what mirroring given objects would change in a folder on disk.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use manifests::folder::RecipientSource;
 use manifests::plan::{FileContent, FileEdit};
 use manifests::{Decision, EncryptionContext, Folder, Mode, Outcome, preview};
-use model::{ApplierOwner, FileTree};
+use model::{ApplierOwner, FileTree, RepoPath};
 use rand::Rng as _;
 
 use super::arguments::{Plan, PlanOutput};
@@ -47,7 +49,13 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
         encryption_context,
     )
     .map_err(unread)?;
-    let report = report(question, disk.tree(), &outcome)?;
+    let mut stale = BTreeMap::new();
+    if let Some(encryption) = &question.encryption {
+        let found = folder.stale_recipients(disk.tree(), &encryption.recipients);
+        stale.clone_from(found.map_err(unread)?);
+    }
+    let mut report = report(question, disk.tree(), &outcome)?;
+    report_recipients(&mut report, stale, &outcome.edits);
     let verdict = if report.folder.accepted && report.refusals.is_empty() {
         Verdict::Fine
     } else {
@@ -58,6 +66,39 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
         write_all(&arguments.repository, &outcome.edits)?;
     }
     Ok(verdict)
+}
+
+/// Reports the files that the plan encrypts for new recipients, and those that keep outdated ones.
+fn report_recipients(
+    report: &mut PlanReport,
+    mut stale: BTreeMap<RepoPath, RecipientSource>,
+    edits: &[FileEdit],
+) {
+    /// How many files a note names.
+    const MAX_NAMED: usize = 5;
+    for FileEdit { path, content, .. } in edits {
+        match (content, stale.get(path)) {
+            (FileContent::Encrypted(_), Some(RecipientSource::Rule(config))) => {
+                report.diagnostics.push(format!(
+                    "{path} is now encrypted for the recipients of its creation rule in {config}, with a new data key"
+                ));
+                stale.remove(path);
+            }
+            (FileContent::Removed, _) => drop(stale.remove(path)),
+            (FileContent::Encrypted(_) | FileContent::Plain(_), _) => {}
+        }
+    }
+    report.stale_recipient_files = stale.keys().map(ToString::to_string).collect();
+    let files = &report.stale_recipient_files;
+    if !files.is_empty() {
+        report.diagnostics.push(format!(
+            "{} file(s) are encrypted for other recipients than their creation rule, or the target, names: {}{}; \
+             name the recipients in .sops.yaml, then run sops updatekeys and sops rotate on each",
+            files.len(),
+            files[..files.len().min(MAX_NAMED)].join(", "),
+            if files.len() > MAX_NAMED { " and others" } else { "" },
+        ));
+    }
 }
 
 /// Returns the time in milliseconds since 1970 UTC, for the files that state it.
@@ -105,6 +146,7 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
             documents: facts.documents,
             files: facts.files,
             layout: LayoutReport::of(&outcome.layout),
+            omits_namespace: false,
         },
         edits,
         refusals,
@@ -112,6 +154,7 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
         left_out,
         decisions: outcome.decisions.iter().map(decision).collect(),
         counts: outcome.counts(),
+        stale_recipient_files: Vec::new(),
         diagnostics,
     })
 }
@@ -125,7 +168,7 @@ pub(super) fn diagnostics(facts: &manifests::plan::FolderFacts) -> Vec<String> {
         ),
         (
             facts.without_namespace,
-            "documents without a namespace; nobody says which object they are, so they are never touched",
+            "documents without a namespace; their objects are refused unless the GitTarget sets serializeNamespace: false",
         ),
         (
             facts.encrypted_identities,

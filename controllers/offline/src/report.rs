@@ -26,6 +26,9 @@ pub(super) struct FolderReport {
     /// Which kustomization governs its new documents.
     #[serde(flatten)]
     pub(super) layout: LayoutReport,
+    /// Whether a GitTarget for it needs `serializeNamespace: false`.
+    #[serde(skip)]
+    pub(super) omits_namespace: bool,
 }
 
 /// Which kustomization governs the new documents of a folder.
@@ -171,6 +174,9 @@ pub(super) struct PlanReport {
     pub(super) decisions: Vec<DecisionReport>,
     /// How many objects met each fate.
     pub(super) counts: Counts,
+    /// Encrypted files that keep other recipients than their creation rule, or the target, names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) stale_recipient_files: Vec<String>,
     pub(super) diagnostics: Vec<String>,
 }
 

@@ -230,6 +230,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
     let TargetView {
         folder,
         layout,
+        stale_recipients,
         refused,
         collections,
         retention,
@@ -241,6 +242,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
     waits(before.pending_objects) == waits(*pending_objects)
         && before.folder == *folder
         && before.layout == *layout
+        && before.stale_recipients == *stale_recipients
         && before.refused == *refused
         && before.collections == *collections
         && before.retention == *retention

@@ -129,13 +129,32 @@ impl Encryptor<'_> {
         document: &EncryptedDocument,
         object: &Map<String, Value>,
     ) -> Result<EncryptedBytes, EncryptError> {
-        let mut metadata = document.metadata.clone();
-        metadata.rule.check(&id.type_id, object)?;
-        metadata.touch(self.now);
+        document.metadata.rule.check(&id.type_id, object)?;
         let recipients = document
             .recipients()
             .map(str::parse)
             .collect::<Result<Vec<Recipient>, _>>()?;
+        self.rewrite_for(id, document, object, &recipients)
+    }
+
+    /// Like [`rewrite`](Self::rewrite), for other recipients. The new data key keeps a removed recipient from reading
+    /// the new values with the old one.
+    ///
+    /// # Errors
+    /// Returns why the object cannot be encrypted; nothing of it is in the error.
+    pub fn rewrite_for(
+        &mut self,
+        id: &ResourceId,
+        document: &EncryptedDocument,
+        object: &Map<String, Value>,
+        recipients: &[Recipient],
+    ) -> Result<EncryptedBytes, EncryptError> {
+        if recipients.is_empty() {
+            return Err(EncryptError::NoRecipients);
+        }
+        let mut metadata = document.metadata.clone();
+        metadata.rule.check(&id.type_id, object)?;
+        metadata.touch(self.now);
         let key = DataKey::generate(self.random);
         metadata.keys = recipients
             .iter()

@@ -174,9 +174,16 @@ impl Reader<'_> {
 
 fn count(node: &Node) -> usize {
     match node {
+        // Long strings count by their size, so that references to one cannot exhaust the memory.
+        Node::Scalar(Scalar::Text(text)) => 1 + text.len() / 64,
         Node::Null | Node::Scalar(_) => 1,
         Node::List(items) => 1 + items.iter().map(count).sum::<usize>(),
-        Node::Mapping(entries) => 1 + entries.iter().map(|(_, value)| count(value)).sum::<usize>(),
+        Node::Mapping(entries) => {
+            1 + entries
+                .iter()
+                .map(|(key, value)| key.len() / 64 + count(value))
+                .sum::<usize>()
+        }
     }
 }
 

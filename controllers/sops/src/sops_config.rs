@@ -208,6 +208,23 @@ impl SopsConfig {
         })
     }
 
+    /// Returns the recipients that the matching creation rule names for a document, or `None` if no rule matches. Our
+    /// own file names those of the target.
+    ///
+    /// # Errors
+    /// Returns the rule and why it cannot be followed.
+    pub fn rule_recipients(
+        &self,
+        document: &RepoPath,
+        target: &BTreeSet<Recipient>,
+    ) -> Result<Option<BTreeSet<Recipient>>, ConfigError> {
+        match self.first_match(document)? {
+            None => Ok(None),
+            Some(_) if self.ours => Ok(Some(target.clone())),
+            Some((index, rule)) => self.recipients(index + 1, rule).map(Some),
+        }
+    }
+
     /// Says whether a rule counts for a document at this path.
     ///
     /// # Errors

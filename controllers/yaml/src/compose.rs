@@ -21,6 +21,10 @@ const MAX_DEPTH: usize = 200;
 /// More nodes than this are refused. What an alias stands for counts at each alias, and what an anchor keeps
 /// for them once more, so that a small text cannot take much memory.
 const MAX_NODES: usize = 2_000_000;
+/// With its aliases expanded, a text may hold this many times its own size in scalars...
+const MAX_EXPANSION: usize = 8;
+/// ...or this many bytes, whichever is more.
+const MIN_EXPANDED_BYTES: usize = 4 << 20;
 
 /// Reads every document of a text that has no byte order mark and ends with a line break. `padded` says that
 /// the last line break was added, so that a block scalar at the end does not gain it.
@@ -39,7 +43,7 @@ pub(crate) fn parse(text: &str, padded: bool) -> Result<Vec<Document>, SyntaxErr
         lines: Lines::new(text),
         anchors: HashMap::new(),
         problem: None,
-        nodes: 0,
+        size: Size::default(),
     };
     let mut documents = Vec::new();
     loop {
@@ -65,15 +69,31 @@ struct Builder<'a, E = LibyamlEvents<'a>> {
     anchors: HashMap<String, Option<Anchored>>,
     /// The first problem of the document, and where it is.
     problem: Option<(ProblemKind, usize)>,
+    size: Size,
+}
+
+/// The size of a value with its aliases expanded.
+#[derive(Clone, Copy, Default)]
+struct Size {
     nodes: usize,
+    /// Total length of its scalars.
+    bytes: usize,
+}
+
+impl Size {
+    fn since(self, earlier: Self) -> Self {
+        Self {
+            nodes: self.nodes - earlier.nodes,
+            bytes: self.bytes - earlier.bytes,
+        }
+    }
 }
 
 /// What aliases of an anchor stand for.
 #[derive(Clone)]
 struct Anchored {
     value: Arc<Value>,
-    /// How many nodes it has.
-    weight: usize,
+    weight: Size,
 }
 
 impl<E: Events> Builder<'_, E> {
@@ -108,9 +128,15 @@ impl<E: Events> Builder<'_, E> {
         })
     }
 
-    fn count(&mut self, nodes: usize, offset: usize) -> Result<(), SyntaxError> {
-        self.nodes += nodes;
-        if self.nodes > MAX_NODES {
+    fn count(&mut self, size: Size, offset: usize) -> Result<(), SyntaxError> {
+        self.size.nodes += size.nodes;
+        self.size.bytes += size.bytes;
+        let limit = (self.text.len() * MAX_EXPANSION).max(MIN_EXPANDED_BYTES);
+        if self.size.bytes > limit {
+            let problem = format!("its aliases expand to more than {} MiB", limit >> 20);
+            return Err(self.error(offset, &problem));
+        }
+        if self.size.nodes > MAX_NODES {
             return Err(self.error(offset, "it holds too many values, aliases written out"));
         }
         Ok(())
@@ -125,7 +151,11 @@ impl<E: Events> Builder<'_, E> {
         if depth > MAX_DEPTH {
             return Err(self.error(range.start, "it is nested too deeply"));
         }
-        self.count(1, range.start)?;
+        let bytes = match &event {
+            Event::Scalar { text, .. } => text.len(),
+            _ => 0,
+        };
+        self.count(Size { nodes: 1, bytes }, range.start)?;
         match event {
             Event::Alias(name) => self.alias(name, range),
             Event::Scalar {
@@ -196,6 +226,7 @@ impl<E: Events> Builder<'_, E> {
             end = block_scalar_end(self.text, start, range.end);
         }
         let value = self.scalar_value(properties.tag.as_deref(), &text, style, start);
+        let bytes_of_text = text.len();
         let node = Node {
             kind: Kind::Scalar { style, text, value },
             start,
@@ -205,7 +236,13 @@ impl<E: Events> Builder<'_, E> {
             tagged: properties.tag.is_some(),
             has_alias: false,
         };
-        self.close_anchor(&node, 1)?;
+        self.close_anchor(
+            &node,
+            Size {
+                nodes: 1,
+                bytes: bytes_of_text,
+            },
+        )?;
         Ok(node)
     }
 
@@ -300,7 +337,7 @@ impl<E: Events> Builder<'_, E> {
     }
 
     /// Keeps what the aliases of an anchored node stand for.
-    fn close_anchor(&mut self, node: &Node, weight: usize) -> Result<(), SyntaxError> {
+    fn close_anchor(&mut self, node: &Node, weight: Size) -> Result<(), SyntaxError> {
         let Some(anchor) = &node.anchor else {
             return Ok(());
         };
@@ -321,7 +358,7 @@ impl<E: Events> Builder<'_, E> {
         let (bytes, start) = self.open(&properties, &range);
         self.check_collection_tag(properties.tag.as_deref(), "tag:yaml.org,2002:seq", start);
         self.open_anchor(&properties);
-        let nodes_before = self.nodes;
+        let size_before = self.size;
         let mut items: Vec<Node> = Vec::new();
         let end = loop {
             let (event, range) = self.events.next()?;
@@ -341,7 +378,7 @@ impl<E: Events> Builder<'_, E> {
             tagged: properties.tag.is_some(),
             has_alias,
         };
-        self.close_anchor(&node, self.nodes - nodes_before)?;
+        self.close_anchor(&node, self.size.since(size_before))?;
         Ok(node)
     }
 
@@ -355,7 +392,7 @@ impl<E: Events> Builder<'_, E> {
         let (bytes, start) = self.open(&properties, &range);
         self.check_collection_tag(properties.tag.as_deref(), "tag:yaml.org,2002:map", start);
         self.open_anchor(&properties);
-        let nodes_before = self.nodes;
+        let size_before = self.size;
         let mut entries: Vec<Entry> = Vec::new();
         let end = loop {
             let (event, range) = self.events.next()?;
@@ -381,7 +418,7 @@ impl<E: Events> Builder<'_, E> {
             tagged: properties.tag.is_some(),
             has_alias,
         };
-        self.close_anchor(&node, self.nodes - nodes_before)?;
+        self.close_anchor(&node, self.size.since(size_before))?;
         Ok(node)
     }
 

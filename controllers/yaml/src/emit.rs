@@ -297,6 +297,9 @@ impl Writer {
     }
 
     pub(crate) fn flow_string(&self, text: &str, had: Option<Style>, json: bool) -> String {
+        if self.layout.json {
+            return quote::json(text);
+        }
         let had = if json { Some(Style::Double) } else { had };
         quote::write(text, had, self.layout.quote, Context::Flow)
     }

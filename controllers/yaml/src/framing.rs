@@ -15,18 +15,24 @@ use super::tree::Document;
 pub fn append(text: &str, document: &str) -> Result<String, EditError> {
     let prepared = Prepared::new(text);
     let before = compose::parse(&prepared.body, prepared.padded)?;
-    if before.iter().any(Document::is_empty) {
-        return Err(EditError::NotExpressible);
-    }
+    // A separator that ends the text is used for the new document.
+    let open = before.last().filter(|last| {
+        let rest = last
+            .marker
+            .as_ref()
+            .map(|marker| &prepared.body[marker.start..]);
+        rest.is_some_and(|rest| rest.trim_end() == "---")
+    });
+    let kept = before.len() - usize::from(open.is_some());
     let lines = document.replace('\n', prepared.eol);
-    let separator = if before.is_empty() {
+    let separator = if before.is_empty() || open.is_some() {
         String::new()
     } else {
         format!("---{}", prepared.eol)
     };
     let padding = if prepared.padded { prepared.eol } else { "" };
     let after = format!("{text}{padding}{separator}{lines}");
-    let expected: Vec<usize> = (0..before.len()).collect();
+    let expected: Vec<usize> = (0..kept).collect();
     if keeps(&prepared.body, &before, &after, &expected, 1) {
         Ok(after)
     } else {
@@ -76,29 +82,6 @@ pub fn remove(text: &str, indexes: &[usize]) -> Result<String, EditError> {
     } else {
         Err(EditError::NotExpressible)
     }
-}
-
-/// Takes the separators of empty documents out of a text; their comments stay. Nothing where another document would
-/// mean something else then.
-pub fn without_empty(text: &str) -> Option<String> {
-    let prepared = Prepared::new(text);
-    let body: &str = &prepared.body;
-    let before = compose::parse(body, prepared.padded).ok()?;
-    let (empty, kept): (Vec<_>, Vec<_>) = before.iter().partition(|one| one.is_empty());
-    let mut after = body.to_owned();
-    for document in empty.iter().rev() {
-        let marker = document.marker.as_ref()?;
-        let comment = body.len() - body[marker.end..].trim_start_matches([' ', '\t']).len();
-        let end = behind_separator(body, document).unwrap_or(comment);
-        after.replace_range(marker.start..end, "");
-    }
-    let after = if body.ends_with("---\n") || body.ends_with("---\r\n") {
-        prepared.mark(after)
-    } else {
-        prepared.restore(after)
-    };
-    let kept: Vec<_> = kept.iter().map(|one| one.root.to_value()).collect();
-    (super::values(&after).ok()? == kept).then_some(after)
 }
 
 /// Returns the header of a text with a blank line, so that it is not taken for a comment of a document that comes.
@@ -163,21 +146,6 @@ fn same_document(body: &str, old: &Document, after: &str, new: &Document) -> boo
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn e5_an_empty_document_loses_its_separator_and_keeps_its_comments() {
-        for (text, expected) in [
-            (
-                "a: 1\n---\n# b: 2\n---\nc: 3\n",
-                Some("a: 1\n# b: 2\n---\nc: 3\n"),
-            ),
-            ("--- # head\n---\na: 1\n---", Some("# head\n---\na: 1\n")),
-            ("a: 1\r\n---\r\n# b", Some("a: 1\r\n# b")),
-            ("a: |\n  x\n---\n  # b\n", None),
-        ] {
-            assert_eq!(without_empty(text).as_deref(), expected, "{text}");
-        }
-    }
 
     #[test]
     fn md_5_a_document_is_appended_with_one_separator() {

@@ -17,6 +17,8 @@ pub(crate) struct Layout {
     pub(crate) quote: Option<Quote>,
     /// Whether text of several lines may be written as a block.
     pub(crate) blocks: bool,
+    /// Whether the document is JSON, which every edit must keep valid.
+    pub(crate) json: bool,
 }
 
 /// A kind of quotes.
@@ -49,6 +51,7 @@ impl Layout {
             list_offset: 2,
             quote: None,
             blocks: true,
+            json: false,
         }
     }
 
@@ -77,6 +80,7 @@ impl Layout {
             list_offset,
             quote,
             blocks: true,
+            json: matches!(&root.kind, Kind::Mapping { flow: true, entries } if super::flow::is_json(entries)),
         }
     }
 }

@@ -38,8 +38,8 @@ pub use edit::{EditError, edit};
 pub use emit::canonical;
 pub use event::Style;
 pub use event::SyntaxError;
+pub use framing::only_header;
 pub use framing::{append, remove};
-pub use framing::{only_header, without_empty};
 pub use place::Way;
 pub use place::{BorrowedStep, FieldLines, FieldPath, Step};
 pub use repair::{RepairKind, repairs};
@@ -132,11 +132,7 @@ pub fn compose(text: &str) -> Result<Composed<'_>, SyntaxError> {
     let prepared = text::Prepared::new(text);
     Ok(Composed {
         documents: compose::parse(&prepared.body, prepared.padded)?,
-        before: if text.starts_with(text::BYTE_ORDER_MARK) {
-            text::BYTE_ORDER_MARK.len_utf8()
-        } else {
-            0
-        },
+        before: prepared.offset(),
         body: prepared.body,
     })
 }

@@ -80,6 +80,19 @@ fn double(text: &str) -> String {
     out
 }
 
+/// Writes a string so that JSON and YAML read it alike.
+pub(crate) fn json(text: &str) -> String {
+    let escaped = text.chars().map(|c| match c {
+        '"' | '\\' => format!("\\{c}"),
+        '\n' => "\\n".to_owned(),
+        '\t' => "\\t".to_owned(),
+        '\r' => "\\r".to_owned(),
+        c if is_printable(c) => c.to_string(),
+        c => format!("\\u{:04x}", u32::from(c)),
+    });
+    format!("\"{}\"", escaped.collect::<String>())
+}
+
 fn escape(c: char) -> String {
     match u32::from(c) {
         code @ 0..=0xff => format!("\\x{code:02X}"),

@@ -3,6 +3,10 @@
 /// The mark that some editors put before the first character.
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 
+/// Replaces a byte order mark that starts a later document, as in files that were concatenated with `---`. It is put at
+/// the end of the separator's line and has the mark's length, so no position moves.
+const MARK_PLACEHOLDER: &str = "\t \t";
+
 /// A text made ready for the parser, and what has to be put back afterwards.
 #[derive(Debug)]
 pub(crate) struct Prepared<'a> {
@@ -12,15 +16,21 @@ pub(crate) struct Prepared<'a> {
     pub(crate) eol: &'static str,
     /// Whether the final line break was added.
     pub(crate) padded: bool,
-    marked: bool,
+    /// How many byte order marks preceded the body.
+    marks: usize,
+    /// Whether the body has placeholders for further marks.
+    has_placeholders: bool,
 }
 
 impl<'a> Prepared<'a> {
     pub(crate) fn new(text: &'a str) -> Self {
-        let (marked, body) = match text.strip_prefix(BYTE_ORDER_MARK) {
-            Some(body) => (true, body),
-            None => (false, text),
-        };
+        // Kubernetes strips one mark when it decodes a file, and its parser strips another.
+        let marks = text
+            .chars()
+            .take(2)
+            .take_while(|c| *c == BYTE_ORDER_MARK)
+            .count();
+        let body = &text[marks * BYTE_ORDER_MARK.len_utf8()..];
         let eol = match body.find('\n') {
             Some(at) if body[..at].ends_with('\r') => "\r\n",
             _ => "\n",
@@ -28,17 +38,24 @@ impl<'a> Prepared<'a> {
         // The other characters end a line as well to the parser, though to no editor.
         let padded =
             !body.is_empty() && !body.ends_with(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}']);
-        let body = if padded {
-            std::borrow::Cow::Owned(format!("{body}{eol}"))
-        } else {
-            std::borrow::Cow::Borrowed(body)
-        };
+        let replaced = with_placeholders(body);
+        let has_placeholders = replaced.is_some();
+        let mut body = replaced.map_or(std::borrow::Cow::Borrowed(body), std::borrow::Cow::Owned);
+        if padded {
+            body.to_mut().push_str(eol);
+        }
         Self {
             body,
             eol,
             padded,
-            marked,
+            marks,
+            has_placeholders,
         }
+    }
+
+    /// Returns how many bytes of the text precede the body.
+    pub(crate) fn offset(&self) -> usize {
+        self.marks * BYTE_ORDER_MARK.len_utf8()
     }
 
     /// Puts back what was taken off.
@@ -54,11 +71,58 @@ impl<'a> Prepared<'a> {
 
     /// Puts back the byte order mark only.
     pub(crate) fn mark(&self, mut body: String) -> String {
-        if self.marked {
+        if self.has_placeholders {
+            let restore = |line: &str| match separator(line) {
+                Some((head, eol)) if head.ends_with(MARK_PLACEHOLDER) => {
+                    let head = &head[..head.len() - MARK_PLACEHOLDER.len()];
+                    format!("{head}{eol}{BYTE_ORDER_MARK}")
+                }
+                Some(_) | None => line.to_owned(),
+            };
+            body = body.split_inclusive('\n').map(restore).collect();
+        }
+        for _ in 0..self.marks {
             body.insert(0, BYTE_ORDER_MARK);
         }
         body
     }
+}
+
+/// Splits a document separator line into its content and its line break.
+fn separator(line: &str) -> Option<(&str, &str)> {
+    let rest = line.strip_prefix("---")?.strip_suffix('\n')?;
+    let is_bare = rest.trim().is_empty() || (rest.starts_with(' ') && rest.trim().starts_with('#'));
+    is_bare.then(|| line.split_at(line_end(line, 0)))
+}
+
+/// Replaces each byte order mark that follows a separator. Returns `None` if there is none, or if the placeholders
+/// could not be told from the original text.
+fn with_placeholders(body: &str) -> Option<String> {
+    if !body.contains(BYTE_ORDER_MARK) {
+        return None;
+    }
+    let mut replaced = String::with_capacity(body.len());
+    let mut lines = body.split_inclusive('\n').peekable();
+    while let Some(line) = lines.next() {
+        let Some((head, eol)) = separator(line) else {
+            replaced.push_str(line);
+            continue;
+        };
+        if head.ends_with(MARK_PLACEHOLDER) {
+            return None;
+        }
+        let is_first = replaced.is_empty();
+        replaced.push_str(head);
+        // Kubernetes does not split at a separator in the first line, so a mark after that one is content.
+        if let Some(next) = lines.peek_mut().filter(|_| !is_first)
+            && let Some(rest) = next.strip_prefix(BYTE_ORDER_MARK)
+        {
+            *next = rest;
+            replaced.push_str(MARK_PLACEHOLDER);
+        }
+        replaced.push_str(eol);
+    }
+    Some(replaced)
 }
 
 /// Returns the first byte of the line that holds this one.

@@ -38,6 +38,10 @@ pub struct GitTargetStatus {
     /// What the last scan learned about the folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
+    /// Number of encrypted files whose recipients differ from their creation rule or, without one, from this target. Absent when there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub stale_recipient_files: Option<i32>,
     /// The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,

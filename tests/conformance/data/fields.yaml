@@ -220,6 +220,7 @@ GitTarget:
   - {path: "status.retention.lastChangedAt", type: "string", list: status}
   - {path: "status.retention.mode", type: "string", required: true, enum: ["Never", "OnEvent", "Always"], list: status}
   - {path: "status.retention.retainedDocuments", type: "integer", required: true, list: status}
+  - {path: "status.staleRecipientFiles", type: "integer", list: status}
   - {path: "status.streams", type: "Object", list: status}
   - {path: "status.streams.blocked", type: "integer", required: true, list: status}
   - {path: "status.streams.ready", type: "integer", required: true, list: status}

@@ -8,7 +8,7 @@ use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome}
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
 use repository::{StoreError, TreeEdit};
 
-use super::cycle_error::{folder_refusal, from_store, store_is_closed};
+use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
 use super::git_context::GitContext;
 use super::keep::Planned;
 use super::order::Cycle;
@@ -168,6 +168,7 @@ impl Cycle<'_> {
             commit,
             state,
             layout,
+            stale_recipients: None,
         };
         let files = match snapshot {
             Ok(snapshot) => snapshot.map_or_else(Files::default, |snapshot| snapshot.files),
@@ -177,7 +178,12 @@ impl Cycle<'_> {
                 return Ok(scan(FolderState::Refused(vec![refusal]), None));
             }
         };
-        let GitContext { store, folders, .. } = &mut *self.git;
+        let GitContext {
+            store,
+            folders,
+            keyring,
+            ..
+        } = &mut *self.git;
         let contents = store.as_ref().ok_or_else(store_is_closed)?;
         let tree = FileTree {
             files: &files,
@@ -188,7 +194,18 @@ impl Cycle<'_> {
             FolderVerdict::Accepted(_) => FolderState::Accepted,
             FolderVerdict::Refused(issues) => FolderState::Refused(issues),
         };
-        Ok(scan(state, Some(found.layout)))
+        let mut scan = scan(state, Some(found.layout));
+        if let Some(encryption) = keyring.encryption(&target.key) {
+            let stale = folders
+                .known(&target.folder)
+                .stale_recipients(tree, &encryption.recipients);
+            let stale = stale.map_err(|error| from_read(&error))?;
+            scan.stale_recipients = stale.keys().next().map(|first| board::StaleRecipients {
+                files: stale.len(),
+                first: first.clone(),
+            });
+        }
+        Ok(scan)
     }
 }
 

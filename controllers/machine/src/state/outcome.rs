@@ -36,6 +36,7 @@ impl BranchState {
         for scan in outcome.folders {
             if let Some(target) = self.targets.get_mut(&scan.target) {
                 target.note_layout(now, scan.layout, scan.commit);
+                target.stale_recipients = scan.stale_recipients;
             }
             self.take_folder(&scan.target, scan.state, effects);
         }

@@ -17,6 +17,8 @@ pub struct TargetState {
     pub folder: FolderState,
     /// Which kustomization governs its folder, once a look found out.
     pub layout: Option<LayoutView>,
+    /// Its encrypted files with outdated recipients, as of the last scan.
+    pub stale_recipients: Option<board::StaleRecipients>,
     /// Objects that could not be written and still cannot.
     pub refused: BTreeMap<ResourceId, (Refusal, Option<Collection>)>,
     /// How far the first snapshot of each collection has come.
@@ -51,8 +53,9 @@ impl Targets {
                 if *state.config != *config {
                     state.reconsider_refusals();
                 }
+                let same_keys = state.config.encryption == config.encryption;
                 state.config = config;
-                !same_folder
+                !same_folder || !same_keys
             }
             None => {
                 self.states.insert(key, TargetState::new(config));
@@ -140,6 +143,7 @@ impl TargetState {
             config,
             folder: FolderState::NotChecked,
             layout: None,
+            stale_recipients: None,
             refused: BTreeMap::new(),
             collections: BTreeMap::new(),
             retained: BTreeMap::new(),

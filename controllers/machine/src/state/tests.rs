@@ -949,6 +949,7 @@ fn rf_5_a_layout_is_dated_by_its_change_and_not_by_the_last_look() {
         world.pass(1_000);
         let commit = |digit: &str| CommitId::new(digit.repeat(40)).unwrap();
         let scan = FolderScan {
+            stale_recipients: None,
             target: target("a"),
             commit: at.map(commit),
             state: FolderState::Accepted,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Files, FolderPath, RepoPath, ResourceId};
+use model::{Files, FolderPath, Location, RepoPath, ResourceId};
 
 use super::builds::{Build, Made, join};
 use super::document::{Claim, Document, Join};
@@ -25,6 +25,59 @@ impl<'a> AcceptedFolder<'a> {
         let made = self.0.builds.made(id);
         made.iter()
             .find_map(|made| self.0.document(&self.0.place(made)?))
+    }
+
+    /// Finds a document that may be this object's, but whose namespace the applier decides. Returns its location and
+    /// whether the namespace is missing, as opposed to a placeholder.
+    pub(crate) fn unresolved(&self, id: &ResourceId, kind: &str) -> Option<(Location, bool)> {
+        id.namespace.as_ref()?;
+        let is_type = |group: &str, of: &str| group == &*id.type_id.group && of == kind;
+        let at = |path: &RepoPath, line| Location {
+            path: path.clone(),
+            line,
+            field: None,
+        };
+        let places = self
+            .0
+            .unresolved
+            .get(id.name.as_str())
+            .into_iter()
+            .flatten();
+        let mut documents = places.map(|place| self.0.at(place));
+        if let Some(document) = documents.find(|it| is_type(it.group(), it.kind())) {
+            return Some((
+                at(&document.path, Some(document.name_line)),
+                !document.has_namespace(),
+            ));
+        }
+        self.0
+            .builds
+            .unresolved(id.name.as_str())
+            .iter()
+            .find_map(|made| {
+                let (render, object) = self.object(made)?;
+                let path = render
+                    .source(object)
+                    .filter(|_| is_type(&object.id.group, &object.id.kind))?;
+                let document = self.0.place(made).and_then(|place| self.0.document(&place));
+                Some((
+                    at(path, document.map(|it| it.name_line)),
+                    object.namespace().is_none(),
+                ))
+            })
+    }
+
+    /// Whether a file holds an object with `generateName`.
+    pub(crate) fn holds_unnamed(&self, path: &RepoPath) -> bool {
+        self.0.holds_unnamed(path)
+    }
+
+    /// Whether a generator reads the bytes of a file.
+    pub(crate) fn is_generator_input(&self, path: &RepoPath) -> bool {
+        let graph = self.graph();
+        let readers = graph.folders().filter_map(|folder| graph.get(folder));
+        let mut generators = readers.flat_map(|reader| &reader.generators);
+        generators.any(|it| it.files.contains(path) || it.envs.contains(path))
     }
 
     /// Returns where builds make an object.
@@ -65,8 +118,9 @@ impl<'a> AcceptedFolder<'a> {
     /// Returns the files that hold documents.
     pub(crate) fn managed(&self) -> impl Iterator<Item = &RepoPath> {
         let files = self.0.scanned.iter();
-        let files =
-            files.filter(|(_, file)| file.part != Part::Input && !file.documents.is_empty());
+        let files = files.filter(|(_, file)| {
+            file.part != Part::Input && !(file.documents.is_empty() && file.unnamed.is_empty())
+        });
         files.map(|(path, _)| path)
     }
 

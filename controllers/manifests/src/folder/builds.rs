@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::{FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::document::{Join, Joining};
+use super::position::Position;
 use super::role::Part;
 use crate::kustomize::{self, BuildError, Cache, Graph, Render, Rendered, Resource};
 
@@ -18,6 +19,8 @@ pub(crate) struct Builds {
     issues: Vec<Refusal>,
     parts: BTreeMap<RepoPath, Part>,
     made: HashMap<ResourceId, Vec<Made>>,
+    /// Objects whose namespace is missing or a placeholder, by name.
+    unresolved: HashMap<String, Vec<Made>>,
 }
 
 /// What one kustomization builds to.
@@ -107,12 +110,20 @@ impl Builds {
 
     fn index(&mut self) {
         self.made.clear();
+        self.unresolved.clear();
         for (root, build) in &self.builds {
             for (at, join) in build.joins.iter().enumerate() {
                 if let Join::Object(id) = join {
                     let root = root.clone();
                     self.made
                         .entry(id.clone())
+                        .or_default()
+                        .push(Made { root, at });
+                } else if *join != Join::UnknownKind {
+                    let name = build.render.objects[at].id.name.clone();
+                    let root = root.clone();
+                    self.unresolved
+                        .entry(name)
                         .or_default()
                         .push(Made { root, at });
                 }
@@ -156,17 +167,22 @@ impl Builds {
         self.made.get(id).map_or(&[], Vec::as_slice)
     }
 
+    /// Returns the objects of this name whose namespace is missing or a placeholder.
+    pub(crate) fn unresolved(&self, name: &str) -> &[Made] {
+        self.unresolved.get(name).map_or(&[], Vec::as_slice)
+    }
+
     /// Returns every object that is made, in no particular order.
     pub(crate) fn objects(&self) -> impl Iterator<Item = (&ResourceId, &[Made])> {
         self.made.iter().map(|(id, made)| (id, made.as_slice()))
     }
 
     /// Returns which object each document of the builds is. One that builds make several objects of is the first.
-    pub(crate) fn joins(&self) -> HashMap<(&RepoPath, usize), &Join> {
+    pub(crate) fn joins(&self) -> HashMap<(&RepoPath, Position), &Join> {
         let mut joins = HashMap::new();
         for build in self.builds.values() {
             for (object, join) in build.render.objects.iter().zip(&build.joins) {
-                if let Some(place) = build.render.document(object) {
+                if let Some(place) = build.render.position(object) {
                     joins.entry(place).or_insert(join);
                 }
             }

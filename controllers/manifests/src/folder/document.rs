@@ -6,6 +6,7 @@ use model::{Namespace, ObjectName, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::digest::Digest;
+use super::position::{Position, list_items};
 use super::texts::Texts;
 use crate::folder::TypeCatalog;
 use crate::yaml::Reading;
@@ -18,6 +19,8 @@ pub struct Document {
     pub path: RepoPath,
     /// Its position in the file, counted from 0.
     pub index: usize,
+    /// Its position among the items, if the YAML document is a `List`.
+    pub item: Option<usize>,
     /// The line where it starts, counted from 1.
     pub line: u32,
     /// The line of its name.
@@ -86,9 +89,15 @@ pub(crate) enum Content {
     Document(Box<Document>),
     /// Nothing, or comments only.
     Empty,
-    /// A list of objects in one document, with the line where they start.
+    /// A `List` of objects, with the line where they start.
     List {
         line: u32,
+        reading: Box<Reading>,
+    },
+    /// An object with `generateName` and no name, such as a hook. No live object is its own, so it is left alone.
+    Unnamed {
+        group: String,
+        kind: Arc<str>,
     },
     /// YAML of another kind.
     Other(MissingField),
@@ -103,6 +112,8 @@ pub(crate) struct MissingField {
     pub(crate) line: u32,
     /// The field that is there, but is no text.
     pub(crate) no_text: Option<&'static str>,
+    /// Whether it has a kind and a name, so that it is probably meant as an object.
+    pub(crate) is_object: bool,
 }
 
 /// The fields whose lines a scan notes, for [`classify`].
@@ -114,7 +125,7 @@ pub(crate) const NOTED: [&[&str]; 3] = [
 
 /// Says what a document of a text is; its reading has the lines of the [`NOTED`] fields. It is not joined yet.
 pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Content {
-    if reading.is_empty {
+    if reading.is_empty || reading.value.is_null() {
         return Content::Empty;
     }
     let text = |value: Option<&Value>| {
@@ -133,14 +144,20 @@ pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Conte
     };
     let line_of = |noted: usize| reading.lines.get(noted).copied().unwrap_or(reading.line);
     let name_line = line_of(0);
-    let is_list = api_version.is_some()
-        && kind.as_ref().is_some_and(|kind| kind.ends_with("List"))
-        && reading.value.get("items").is_some_and(Value::is_array);
-    if is_list {
-        return Content::List { line: line_of(1) };
+    if list_items(&reading.value).is_some() {
+        let line = line_of(1);
+        let reading = Box::new(reading);
+        return Content::List { line, reading };
     }
+    let is_generated = text(metadata.and_then(|metadata| metadata.get("generateName"))).is_some();
+    let is_object = kind.is_some() && (name.is_some() || is_no_text("name"));
     let (api_version, kind, name) = match (api_version, kind, name) {
         (Some(api_version), Some(kind), Some(name)) => (api_version, kind, name),
+        (Some(api_version), Some(kind), None) if is_generated && !is_object => {
+            let group = api_version.split_once('/').map_or("", |(group, _)| group);
+            let group = group.to_owned();
+            return Content::Unnamed { group, kind };
+        }
         (api_version, kind, name) => {
             let known = [
                 ("apiVersion", api_version.is_some()),
@@ -156,6 +173,7 @@ pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Conte
                 fields,
                 line,
                 no_text,
+                is_object,
             });
         }
     };
@@ -164,11 +182,13 @@ pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Conte
             fields: vec!["metadata.namespace"],
             line: line_of(2),
             no_text: Some("metadata.namespace"),
+            is_object,
         });
     }
     Content::Document(Box::new(Document {
         path: path.clone(),
         index,
+        item: None,
         line: reading.line,
         name_line,
         written: Written {
@@ -264,6 +284,24 @@ fn is_ciphertext(text: &str) -> bool {
 }
 
 impl Document {
+    /// Returns its position in the file.
+    pub(crate) fn position(&self) -> Position {
+        Position {
+            document: self.index,
+            item: self.item,
+        }
+    }
+
+    /// Returns `metadata.name` as it is written.
+    pub(crate) fn name(&self) -> &Arc<str> {
+        &self.written.name
+    }
+
+    /// Returns `metadata.namespace` as it is written.
+    pub fn namespace(&self) -> Option<&str> {
+        self.written.namespace.as_deref()
+    }
+
     /// Says whether nobody can tell which object it is, because SOPS encrypted what says it.
     pub(crate) fn has_encrypted_identity(&self) -> bool {
         let Written {
@@ -298,7 +336,7 @@ impl Document {
     }
 
     /// Returns the API group as it is written.
-    fn group(&self) -> &str {
+    pub(super) fn group(&self) -> &str {
         let version = self.api_version.split_once('/');
         version.map_or("", |(group, _)| group)
     }

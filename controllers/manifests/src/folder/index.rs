@@ -11,7 +11,9 @@ use model::{
 use super::builds::{Builds, Made};
 use super::document::{Claim, Document, Join, Joining};
 use super::issue::invalid_rules;
+use super::position::Position;
 use super::prepared::{Prepared, PreparedQueue, read_file};
+use super::recipients::RecipientIndex;
 use super::role::{Part, cannot_be_hidden, is_kustomization};
 use super::scan::ScannedFile;
 use super::texts::Texts;
@@ -45,6 +47,9 @@ pub struct Folder {
     pub(super) values_files: BTreeMap<RepoPath, usize>,
     pub(super) facts: FolderFacts,
     pub(super) bytes: usize,
+    /// Documents outside of builds whose namespace is missing or a placeholder, by name.
+    pub(super) unresolved: BTreeMap<Arc<str>, BTreeSet<DocumentLocation>>,
+    pub(super) recipients: RecipientIndex,
 }
 
 /// The pattern that hides a path.
@@ -59,7 +64,7 @@ pub(crate) struct Shadow {
 }
 
 /// Where a document stands: its file, and its position there.
-pub(super) type DocumentLocation = (RepoPath, usize);
+pub(super) type DocumentLocation = (RepoPath, Position);
 
 /// The documents that claim one identity.
 #[derive(Debug, Clone)]
@@ -110,6 +115,8 @@ impl Folder {
             values_files: BTreeMap::new(),
             facts: FolderFacts::default(),
             bytes: 0,
+            unresolved: BTreeMap::new(),
+            recipients: RecipientIndex::default(),
         }
     }
 
@@ -215,7 +222,7 @@ impl Folder {
                     file.part = builds.part(path);
                     if file.part == Part::Built {
                         for document in &mut file.documents {
-                            let join = joins.get(&(&document.path, document.index)).copied();
+                            let join = joins.get(&(&document.path, document.position())).copied();
                             document.join = join.cloned().unwrap_or(Join::NoObject);
                         }
                     }
@@ -286,6 +293,9 @@ impl Folder {
             let Some(below) = self.path.strip(&path) else {
                 continue;
             };
+            if path.file_name() == sops::sops_config::CONFIG_NAME {
+                self.recipients.invalidate();
+            }
             if !is_first {
                 self.remove(&path);
             }
@@ -302,6 +312,9 @@ impl Folder {
 
     fn insert(&mut self, path: RepoPath, mut file: ScannedFile) {
         self.bytes += file.bytes;
+        if let Some(recipients) = file.recipients.take() {
+            self.recipients.insert(&path, recipients);
+        }
         if !file.issues.is_empty() {
             self.faulty.insert(path.clone());
         }
@@ -326,6 +339,7 @@ impl Folder {
         };
         self.bytes -= file.bytes;
         self.faulty.remove(path);
+        self.recipients.remove(path);
         self.kustomizations.remove(path);
         for named in &file.values_files {
             let left = self.values_files.get(named).map_or(0, |count| count - 1);
@@ -370,7 +384,11 @@ impl Folder {
 
     /// Notes what a document claims. The first one by path and position has the identity (IX-3).
     fn claim(&mut self, claim: Claim, document: &Document) {
-        let place = (document.path.clone(), document.index);
+        let place = (document.path.clone(), document.position());
+        if matches!(document.join, Join::NoNamespace | Join::NoObject) {
+            let places = self.unresolved.entry(Arc::clone(document.name()));
+            places.or_default().insert(place.clone());
+        }
         match self.claims.entry(claim) {
             Entry::Vacant(vacant) => {
                 vacant.insert(Claimants::One(place));
@@ -388,6 +406,12 @@ impl Folder {
     }
 
     fn give_up(&mut self, claim: Claim, document: &Document) {
+        if let Some(places) = self.unresolved.get_mut(document.name()) {
+            places.remove(&(document.path.clone(), document.position()));
+            if places.is_empty() {
+                self.unresolved.remove(document.name());
+            }
+        }
         let Entry::Occupied(mut occupied) = self.claims.entry(claim) else {
             return;
         };
@@ -395,7 +419,7 @@ impl Folder {
             occupied.remove();
             return;
         };
-        places.remove(&(document.path.clone(), document.index));
+        places.remove(&(document.path.clone(), document.position()));
         let left = (places.len() < 2).then(|| places.pop_first()).flatten();
         if let Some(place) = left {
             self.disputed.remove(occupied.key());
@@ -425,13 +449,14 @@ impl Folder {
     fn join_all(&mut self) {
         self.claims.clear();
         self.disputed.clear();
+        self.unresolved.clear();
         self.facts = FolderFacts::default();
         self.builds.join_all(&self.joining);
         let mut scanned = std::mem::take(&mut self.scanned);
         let joins = self.builds.joins();
         for file in scanned.values_mut().filter(|file| file.part == Part::Built) {
             for document in &mut file.documents {
-                let join = joins.get(&(&document.path, document.index)).copied();
+                let join = joins.get(&(&document.path, document.position())).copied();
                 document.join = join.cloned().unwrap_or(Join::NoObject);
             }
         }
@@ -459,22 +484,51 @@ impl Folder {
         let file = self.scanned.get(path);
         file.is_some_and(|file| {
             let mut documents = file.documents.iter();
+            let unnamed = file.unnamed.iter();
+            let mut unnamed =
+                unnamed.filter_map(|(group, kind)| self.joining.catalog.find(group, kind));
             documents.any(|document| document.encrypted || self.joining.is_sensitive(document))
+                || unnamed.any(|known| known.sensitive)
         })
+    }
+
+    /// Whether a file may hold objects, so that no fix may ignore it.
+    pub(crate) fn may_hold_objects(&self, path: &RepoPath) -> bool {
+        self.scanned
+            .get(path)
+            .is_some_and(|file| file.may_hold_objects)
+    }
+
+    /// Whether a file holds an object with `generateName`, which must outlive the documents beside it.
+    pub(crate) fn holds_unnamed(&self, path: &RepoPath) -> bool {
+        self.scanned
+            .get(path)
+            .is_some_and(|file| !file.unnamed.is_empty())
+    }
+
+    /// Whether the folder needs `serializeNamespace: false`: it has objects without a namespace, and the others are in
+    /// one namespace at most.
+    pub fn omits_namespace(&self) -> bool {
+        let mut built = self.renders().flat_map(|(_, render)| &render.objects);
+        let is_bare = |object| super::builds::join(object, &self.joining) == Join::NoNamespace;
+        let ids = self.documents().filter_map(Document::id);
+        let ids = ids.chain(self.builds.objects().map(|(id, _)| id));
+        let namespaces: BTreeSet<_> = ids.filter_map(|id| id.namespace.as_ref()).collect();
+        (self.facts.without_namespace > 0 || built.any(is_bare)) && namespaces.len() <= 1
     }
 
     /// Returns the document that a build makes an object of, in the folder or outside of it.
     pub(super) fn place(&self, made: &Made) -> Option<DocumentLocation> {
         let build = self.builds.all().get(&made.root)?;
         let object = build.render.objects.get(made.at)?;
-        let (path, index) = build.render.document(object)?;
-        Some((path.clone(), index))
+        let (path, position) = build.render.position(object)?;
+        Some((path.clone(), position))
     }
 
     /// Returns the document at a place, where it is one of the folder.
     pub(super) fn document(&self, place: &DocumentLocation) -> Option<&Document> {
         let documents = &self.scanned.get(&place.0)?.documents;
-        let at = documents.binary_search_by_key(&place.1, |document| document.index);
+        let at = documents.binary_search_by_key(&place.1, Document::position);
         documents.get(at.ok()?)
     }
 

@@ -17,6 +17,8 @@ pub(crate) enum Role {
     SopsConfig,
     /// YAML that may hold managed documents.
     Candidate,
+    /// JSON, which is managed if it holds Kubernetes objects and left alone otherwise.
+    Json,
     /// A symbolic link where content is expected.
     Link,
     /// A submodule.
@@ -52,6 +54,7 @@ pub(crate) fn role(below: &str, entry: &FileEntry) -> Role {
         _ if is_kustomization(name) => Role::Kustomization,
         ".sops.yaml" => Role::SopsConfig,
         _ if is_yaml(name) => Role::Candidate,
+        _ if crate::encoding::is_json_name(name) => Role::Json,
         _ => Role::Passenger,
     }
 }

@@ -1,13 +1,19 @@
 //! One file of a folder, read once: its documents, and what is wrong with it.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use model::{Actor, FileEntry, FolderPath, IssueKind, LARGEST_FILE, Refusal, RepoPath};
 
 use super::document::{Content, Document, MissingField, NOTED, classify, is_encrypted};
 use super::helm::values_files;
 use super::issue::{folder_issue, with_field};
+use super::position::{Position, list_item, list_items};
+use super::recipients::recipients_of;
 use super::role::{Part, Role, role};
+use crate::encoding::{self, manifest_text};
 use crate::ignore::pattern_of;
-use crate::yaml::{self, Reading};
+use crate::yaml::{self, FieldLines, FieldPath, Reading};
 
 /// What a file turned out to be.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -26,6 +32,12 @@ pub(crate) struct ScannedFile {
     pub(crate) managed: bool,
     /// What it is to the builds of the folder.
     pub(crate) part: Part,
+    /// Group and kind of its objects that have `generateName` and no name.
+    pub(crate) unnamed: Vec<(String, Arc<str>)>,
+    /// Whether it may hold objects. Ignoring such a file would have them written a second time.
+    pub(crate) may_hold_objects: bool,
+    /// Its age recipients, if it is encrypted.
+    pub(crate) recipients: Option<BTreeSet<String>>,
 }
 
 /// What is read of a file.
@@ -41,7 +53,7 @@ pub(crate) enum Read<'a> {
 pub(crate) fn needs_content(below: &str, entry: &FileEntry) -> bool {
     matches!(
         role(below, entry),
-        Role::Candidate | Role::SopsConfig | Role::Kustomization
+        Role::Candidate | Role::Json | Role::SopsConfig | Role::Kustomization
     )
 }
 
@@ -118,14 +130,18 @@ impl Scan<'_> {
             Role::Kustomization => self.kustomization(read),
             Role::SopsConfig => self.sops_config(read),
             Role::Candidate => self.candidate(read),
+            Role::Json => self.json(read),
         }
     }
 
-    /// Says how the file is left alone.
-    fn ignore_it(&self) -> String {
+    /// Adds to a remedy how to ignore the file, unless that could hide objects.
+    fn or_ignore_it(&self, remedy: &str) -> String {
+        if self.found.may_hold_objects {
+            return remedy.to_owned();
+        }
         let below = self.folder.strip(self.path).unwrap_or_default();
         let rules = self.at_root(".gittargetignore");
-        format!("add the line {} to {rules}", pattern_of(below))
+        format!("{remedy}, or add the line {} to {rules}", pattern_of(below))
     }
 
     fn at_root(&self, name: &str) -> String {
@@ -150,7 +166,7 @@ impl Scan<'_> {
     /// Reports the objects in a file that is none of manifests.
     fn objects(&mut self, read: Read<'_>, what: &str, is_its_own: fn(&Document) -> bool) {
         let Read::Bytes(bytes) = read else { return };
-        let Some(Ok(readings)) = text_of(bytes).map(read_documents) else {
+        let Some(Ok(readings)) = encoding::decode(bytes).as_deref().map(read_documents) else {
             return;
         };
         for (index, reading) in readings.into_iter().enumerate() {
@@ -167,8 +183,32 @@ impl Scan<'_> {
         }
     }
 
+    /// Reads JSON as manifests if it holds an object, and leaves it alone otherwise.
+    fn json(&mut self, read: Read<'_>) {
+        let Read::Bytes(bytes) = read else { return };
+        let Some(text) = manifest_text(self.path, bytes).filter(|text| mentions_objects(text))
+        else {
+            return;
+        };
+        let is_object = |value: &serde_json::Value| {
+            let has_type = value["apiVersion"].is_string() && value["kind"].is_string();
+            let has_name = ["name", "generateName"]
+                .iter()
+                .any(|key| value["metadata"].get(key).is_some());
+            (has_type && has_name) || list_items(value).is_some()
+        };
+        let holds_objects = match yaml::values(&text) {
+            Ok(values) => values.iter().any(is_object),
+            Err(_) => serde_json::from_str(&text).is_ok_and(|value| is_object(&value)),
+        };
+        if holds_objects {
+            self.candidate(read);
+        }
+    }
+
     fn candidate(&mut self, read: Read<'_>) {
         let Read::Bytes(bytes) = read else {
+            self.found.may_hold_objects = true;
             return self.issue(
                 IssueKind::InvalidYaml,
                 None,
@@ -176,30 +216,35 @@ impl Scan<'_> {
                     "the file is larger than {}, the most that is read of one",
                     most()
                 ),
-                format!("split the file, or {}", self.ignore_it()),
+                "split the file",
             );
         };
         self.found.bytes = bytes.len();
-        let Some(text) = text_of(bytes) else {
+        let Some(text) = manifest_text(self.path, bytes) else {
+            let text = String::from_utf8_lossy(bytes).replace('\0', "");
+            self.found.may_hold_objects = mentions_objects(&text);
             return self.issue(
                 IssueKind::InvalidYaml,
                 None,
-                "the file is not UTF-8",
-                format!("store the file as UTF-8, or {}", self.ignore_it()),
+                "the file is neither UTF-8 nor UTF-16 with a byte order mark",
+                self.or_ignore_it("store the file as UTF-8"),
             );
         };
-        match read_documents(text) {
-            Err(error) => self.issue(
-                IssueKind::InvalidYaml,
-                Some(error.line),
-                format!("the file does not parse: {}", error.problem),
-                format!("repair the file, or {}", self.ignore_it()),
-            ),
-            Ok(readings) => self.documents(readings),
+        match read_documents(&text) {
+            Err(error) => {
+                self.found.may_hold_objects = mentions_objects(&text);
+                self.issue(
+                    IssueKind::InvalidYaml,
+                    Some(error.line),
+                    format!("the file does not parse: {}", error.problem),
+                    self.or_ignore_it("repair the file"),
+                );
+            }
+            Ok(readings) => self.documents(&text, readings),
         }
     }
 
-    fn documents(&mut self, readings: Vec<Reading>) {
+    fn documents(&mut self, text: &str, readings: Vec<Reading>) {
         let encrypted = readings.iter().any(|reading| is_encrypted(&reading.value));
         let named_encrypted = self.path.file_name().ends_with(".sops.yaml");
         let first = readings.iter().find(|reading| !reading.is_empty);
@@ -212,46 +257,92 @@ impl Scan<'_> {
                 "encrypt the file with sops, or give it another name",
             );
         }
+        let values = readings.iter().map(|reading| &reading.value);
+        let has_list = values.clone().any(|value| list_items(value).is_some());
+        let places = has_list.then(|| FieldLines::read(text).ok()).flatten();
+        self.found.recipients = encrypted.then(|| values.flat_map(recipients_of).collect());
         // A list that grows by one has room for four, and most files hold one document.
         self.found.documents.reserve_exact(readings.len());
         let mut others = Vec::new();
-        for (index, reading) in readings.into_iter().enumerate() {
-            let line = reading.line;
-            self.found.values_files.extend(values_files(&reading.value));
-            match classify(self.path, index, reading) {
-                Content::Document(document) => self.found.documents.push(*document),
-                other => others.push((line, other)),
+        for (document, reading) in readings.into_iter().enumerate() {
+            let position = Position {
+                document,
+                item: None,
+            };
+            match self.keep(position, reading) {
+                Some(Content::List { reading, .. }) if !has_encrypted(&reading.value) => {
+                    others.extend(self.items(document, &reading, places.as_ref()));
+                }
+                other => others.extend(other),
             }
         }
-        let beside = !self.found.documents.is_empty();
-        let all = |fits: fn(&Content) -> bool| others.iter().all(|(_, other)| fits(other));
-        self.found.managed = all(|other| matches!(other, Content::Empty));
-        self.found.may_be_values = !beside
-            && self.found.issues.is_empty()
-            && all(|other| matches!(other, Content::Empty | Content::Other(_)));
-        for (line, other) in others {
-            self.other(line, &other, beside);
+        let beside = !self.found.documents.is_empty() || !self.found.unnamed.is_empty();
+        let is_object = |other: &Content| !matches!(other, Content::Other(lack) if !lack.is_object);
+        self.found.may_hold_objects = beside || has_list || others.iter().any(is_object);
+        self.found.managed = others.is_empty();
+        self.found.may_be_values = !beside && !has_list && self.found.issues.is_empty();
+        for other in others {
+            self.other(&other, beside);
         }
     }
 
+    /// Keeps an object and skips an empty document. Returns anything else.
+    fn keep(&mut self, position: Position, reading: Reading) -> Option<Content> {
+        self.found.values_files.extend(values_files(&reading.value));
+        match classify(self.path, position.document, reading) {
+            Content::Document(mut document) => {
+                document.item = position.item;
+                self.found.documents.push(*document);
+            }
+            Content::Unnamed { group, kind } => self.found.unnamed.push((group, kind)),
+            Content::Empty => {}
+            other @ (Content::List { .. } | Content::Other(_)) => return Some(other),
+        }
+        None
+    }
+
+    /// Keeps the objects of a `List`. Returns the items that are none.
+    fn items(
+        &mut self,
+        document: usize,
+        list: &Reading,
+        places: Option<&FieldLines>,
+    ) -> Vec<Content> {
+        let items = (0..).map_while(|item| Some((item, list_item(&list.value, item)?)));
+        let others = items.filter_map(|(item, value)| {
+            let position = Position {
+                document,
+                item: Some(item),
+            };
+            let line_of = |keys: &[&str]| {
+                let field = position.path_to(FieldPath::of_keys(keys).steps());
+                places
+                    .and_then(|places| places.line_of(document, &field))
+                    .unwrap_or(list.line)
+            };
+            let reading = Reading {
+                line: line_of(&[]),
+                value: value.into_owned(),
+                is_empty: false,
+                problem: list.problem.clone(),
+                lines: NOTED.into_iter().map(line_of).collect(),
+            };
+            self.keep(position, reading)
+        });
+        others.collect()
+    }
+
     /// Reports what is no Kubernetes document, alone in its file or beside documents.
-    fn other(&mut self, line: u32, content: &Content, beside: bool) {
+    fn other(&mut self, content: &Content, beside: bool) {
         match content {
-            Content::Document(_) => {}
-            Content::List { line } => self.issue_of_field(
+            Content::Document(_) | Content::Unnamed { .. } | Content::Empty => {}
+            Content::List { line, .. } => self.issue_of_field(
                 IssueKind::NonKrmYaml,
                 *line,
                 "items",
-                "a list of objects in one document is not split into its items",
+                "a List that is encrypted, or nested in another List, is not supported",
                 "write each object as a document of its own",
             ),
-            Content::Empty if beside => self.issue(
-                IssueKind::ImpureManagedFile,
-                Some(line),
-                "a document of the file is empty",
-                "remove the separator that leaves it empty",
-            ),
-            Content::Empty => {}
             Content::Other(lack) => self.lacking(lack, beside),
         }
     }
@@ -280,7 +371,7 @@ impl Scan<'_> {
             Some(_) => "put quotes around the value",
             None => "add what is missing",
         };
-        let remedy = format!("{repair}, or {}", self.ignore_it());
+        let remedy = self.or_ignore_it(repair);
         self.issue_of_field(
             IssueKind::NonKrmYaml,
             lack.line,
@@ -322,6 +413,12 @@ fn read_documents(text: &str) -> Result<Vec<Reading>, yaml::SyntaxError> {
     yaml::read_with(text, &NOTED)
 }
 
-fn text_of(bytes: &[u8]) -> Option<&str> {
-    std::str::from_utf8(bytes).ok()
+/// Whether a text that cannot be parsed, or has not been yet, may hold objects.
+fn mentions_objects(text: &str) -> bool {
+    text.contains("kind") && text.contains("metadata")
+}
+
+/// Whether a `List` or one of its items is encrypted.
+fn has_encrypted(list: &serde_json::Value) -> bool {
+    is_encrypted(list) || list_items(list).is_some_and(|items| items.iter().any(is_encrypted))
 }

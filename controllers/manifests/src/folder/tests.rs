@@ -151,11 +151,9 @@ fn a4_1_every_issue_is_reported_at_once_and_in_order() {
             "foreign-file live/a/.gittargetignore",
             "invalid-yaml live/bad.yaml:3",
             "duplicate-identity live/dup.yaml:10",
-            "impure-managed-file live/impure.yaml:6",
             "impure-managed-file live/impure.yaml:9",
             "unsupported-kustomize live/k/kustomization.yaml:2",
             "foreign-symlink live/link.yaml",
-            "non-krm-yaml live/list.yaml:3",
             "foreign-symlink live/other",
             "foreign-submodule live/sub",
             "non-krm-yaml live/values.yaml:1",
@@ -166,8 +164,8 @@ fn a4_1_every_issue_is_reported_at_once_and_in_order() {
 
 #[test]
 fn a4_1_an_issue_that_names_a_field_names_its_line() {
-    let list = "apiVersion: v1\nkind: ConfigMapList\n# objects\nitems:\n- kind: ConfigMap\n";
-    let nameless = "---\nkind: ConfigMap\napiVersion: v1\nmetadata: # generateName is no name\n  generateName: x-\n";
+    let list = "apiVersion: v1\nkind: List\n# objects\nitems: []\nsops: {mac: x}\n";
+    let nameless = "---\nkind: ConfigMap\napiVersion: v1\nmetadata: # a namespace is no name\n  namespace: x\n";
     let kindless = "# of a chart\n\nimage: x\nmetadata:\n  name: n\n";
     let pair = format!(
         "{}---\n# again\n{}data: {{}}\n",
@@ -265,10 +263,7 @@ fn md_2_a_document_behind_a_gap_keeps_its_position() {
             ("live/a.yaml", regular(&gap)),
             ("live/b.yaml", regular(&config_map("why")))
         ]),
-        [
-            "impure-managed-file live/a.yaml:6",
-            "duplicate-identity live/b.yaml:4"
-        ]
+        ["duplicate-identity live/b.yaml:4"]
     );
 }
 
@@ -508,7 +503,7 @@ fn sc_13_a_values_file_that_a_document_names_has_a_role() {
     for (values, wanted) in [
         ("a: [\n", "invalid-yaml live/values.yaml:2"),
         (
-            "apiVersion: v1\nkind: List\nitems: []\n",
+            "apiVersion: v1\nkind: List\nitems: [{}]\n",
             "non-krm-yaml live/values.yaml:3",
         ),
         (

@@ -129,6 +129,7 @@ impl<'b, 'a> Builder<'b, 'a> {
             let origin = Origin {
                 file,
                 index: manifest.document,
+                item: manifest.item,
                 generated: false,
             };
             Object::new(manifest.node.clone(), origin, manifest.line)

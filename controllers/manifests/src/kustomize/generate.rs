@@ -36,6 +36,7 @@ pub(crate) fn generate(
         let origin = Origin {
             file: reader.file,
             index: offset(index),
+            item: None,
             generated: true,
         };
         objects.push(Object::new(node, origin, entry.entry.line));

@@ -38,6 +38,10 @@ pub struct Reader {
     pub patches: Vec<PatchFile>,
     /// The files of its patches that are not understood.
     pub(crate) unread: Vec<RepoPath>,
+    /// The files and kustomizations that its unmodelled fields name.
+    pub(crate) mentioned: Vec<Resource>,
+    /// Whether it lists a resource that does not exist, so that kustomize itself cannot build it.
+    pub(crate) lacks_resource: bool,
     /// The files that its generators read, one generator after the other.
     pub generators: Vec<Generator>,
     pub(crate) file: FileId,
@@ -137,7 +141,8 @@ pub fn readers_of(
         graph.reached_from(root).iter().any(|at| {
             let reader = graph.get(at);
             is_in(at, folder)
-                || reader.is_some_and(|reader| reader.files().any(|path| folder.contains(path)))
+                || reader
+                    .is_some_and(|reader| reader.possible_files().any(|path| folder.contains(path)))
         })
     };
     let roots = roots.filter(reads_in).cloned().collect();
@@ -220,6 +225,19 @@ impl Graph {
     /// Returns every kustomization that the build of a folder reads, its own first.
     pub fn reached_from<'a>(&'a self, folder: &'a FolderPath) -> Vec<&'a FolderPath> {
         self.reached([folder])
+    }
+
+    /// Whether changed files can show in a build that we cannot render.
+    pub(crate) fn may_change(
+        &self,
+        root: &FolderPath,
+        is_changed: impl Fn(&RepoPath) -> bool,
+    ) -> bool {
+        let reached = self.reached_from(root);
+        let mut readers = reached.iter().filter_map(|folder| self.get(folder));
+        !readers.clone().any(|reader| reader.lacks_resource)
+            && readers
+                .any(|reader| is_changed(&reader.path) || reader.possible_files().any(&is_changed))
     }
 
     fn reached<'a>(
@@ -333,10 +351,20 @@ impl Reader {
         resources.chain(patches).chain(inputs)
     }
 
+    /// Returns the files that it names, also in ways that are not modelled.
+    fn possible_files(&self) -> impl Iterator<Item = &RepoPath> {
+        let mentioned = self.mentioned.iter().filter_map(|resource| match resource {
+            Resource::File(path) => Some(path),
+            Resource::Folder(_) => None,
+        });
+        self.files().chain(&self.unread).chain(mentioned)
+    }
+
     fn folders(&self) -> impl Iterator<Item = &FolderPath> {
-        self.resources
-            .iter()
-            .filter_map(|resource| match &resource.value {
+        let resources = self.resources.iter().map(|resource| &resource.value);
+        resources
+            .chain(&self.mentioned)
+            .filter_map(|resource| match resource {
                 Resource::Folder(folder) => Some(folder),
                 Resource::File(_) => None,
             })

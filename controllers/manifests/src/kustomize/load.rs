@@ -16,6 +16,7 @@ use super::node::{FileId, Site};
 use super::parse::{Kustomization, parse};
 use super::patches::json6902;
 use super::read::{Purpose, manifests};
+use crate::encoding::{Utf16, as_utf8};
 
 /// What a build looked at, and what was there. A build of another commit in which the same is there gives the same
 /// result.
@@ -47,6 +48,17 @@ impl Reads {
     pub fn files(&self) -> impl Iterator<Item = &RepoPath> {
         let files = self.0.iter();
         files.filter_map(|(path, seen)| matches!(seen, Seen::File(_)).then_some(path))
+    }
+}
+
+/// Starts every text that was converted from UTF-16, which is therefore not the content of its file.
+const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// Returns the bytes that sites count in: UTF-8, also where the file is UTF-16.
+fn transcoded(bytes: Arc<[u8]>) -> Arc<[u8]> {
+    match Utf16::of(&bytes) {
+        Some(_) => as_utf8(&bytes).into(),
+        None => bytes,
     }
 }
 
@@ -120,11 +132,14 @@ impl<'a> Loader<'a> {
         };
         let id = self.id(path);
         let text = self.texts.entry(id).or_default();
-        if let Some(bytes) = text.get() {
+        if let Some(bytes) = text.get().filter(|bytes| !bytes.starts_with(UTF8_MARK)) {
             return Ok(Some(bytes.clone()));
         }
         Ok(match self.tree.contents.read(&content)? {
-            Content::Bytes(bytes) => Some(text.get_or_init(|| bytes).clone()),
+            Content::Bytes(bytes) => {
+                text.get_or_init(|| transcoded(bytes.clone()));
+                Some(bytes)
+            }
             Content::TooLarge { .. } => None,
         })
     }
@@ -203,7 +218,7 @@ impl<'a> Loader<'a> {
                 return Arc::default();
             };
             match self.tree.contents.read(&content) {
-                Ok(Content::Bytes(bytes)) => bytes,
+                Ok(Content::Bytes(bytes)) => transcoded(bytes),
                 Ok(Content::TooLarge { .. }) => Arc::default(),
                 Err(error) => {
                     self.failure.set(Some(error));

@@ -13,6 +13,8 @@ use super::node::{Content, Node, Site};
 pub(crate) struct Manifest {
     /// The position of its document in the file, counted from 0.
     pub(crate) document: u32,
+    /// The position of its item, if the document is a `List`.
+    pub(crate) item: Option<u32>,
     /// Its line.
     pub(crate) line: u32,
     /// What it says.
@@ -70,10 +72,10 @@ pub(crate) fn whole(message: &str) -> Unreadable {
 
 /// Replaces lists of objects by their items, which come behind everything else, and drops what is empty.
 pub(crate) fn take_apart(
-    mut found: VecDeque<(u32, u32, Node)>,
+    mut found: VecDeque<(u32, Option<u32>, u32, Node)>,
 ) -> Result<Vec<Manifest>, Unreadable> {
     let mut manifests = Vec::with_capacity(found.len());
-    while let Some((document, line, mut node)) = found.pop_front() {
+    while let Some((document, item, line, mut node)) = found.pop_front() {
         if is_empty(&node) {
             continue;
         }
@@ -81,7 +83,8 @@ pub(crate) fn take_apart(
             let items = node.fields_mut().and_then(|fields| fields.remove("items"));
             match items.map(|items| items.content) {
                 Some(Content::Sequence(items)) => {
-                    found.extend(items.into_iter().map(|item| (document, line, item)));
+                    let items = (0..).zip(items);
+                    found.extend(items.map(|(at, node)| (document, item.or(Some(at)), line, node)));
                 }
                 Some(Content::Scalar(Value::Null)) | None => {}
                 Some(Content::Scalar(_) | Content::Mapping(_)) => {
@@ -93,6 +96,7 @@ pub(crate) fn take_apart(
         check_identity(&node, line)?;
         manifests.push(Manifest {
             document,
+            item,
             line,
             node,
         });

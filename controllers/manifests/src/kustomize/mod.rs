@@ -69,6 +69,7 @@ pub use load::Reads;
 pub use object::{Home, Id, Origin};
 pub(crate) use parse::FILE_NAMES;
 
+use crate::folder::Position;
 use build::Builder;
 use graph::spelled;
 use issue::location;
@@ -102,14 +103,9 @@ pub struct Rendered {
 impl Render {
     /// Returns the document that an object was made of: its file, and its position there. An object that a generator
     /// makes has none.
-    pub fn document(&self, object: &Rendered) -> Option<(&RepoPath, usize)> {
-        let Origin {
-            file,
-            index,
-            generated,
-        } = object.origin;
-        let path = self.files.get(cache::index(file)).filter(|_| !generated)?;
-        Some((path, usize::try_from(index).ok()?))
+    pub(crate) fn position(&self, object: &Rendered) -> Option<(&RepoPath, Position)> {
+        let path = self.source(object).filter(|_| !object.origin.generated)?;
+        Some((path, object.origin.position()))
     }
 }
 

@@ -101,8 +101,21 @@ pub struct Origin {
     pub file: FileId,
     /// The position of the document in the file, or of the entry in `configMapGenerator:`.
     pub index: u32,
+    /// The position of the item, if the document is a `List`.
+    pub item: Option<u32>,
     /// Whether a generator made it.
     pub generated: bool,
+}
+
+impl Origin {
+    /// Returns the position of the object's document in its file.
+    pub(crate) fn position(self) -> crate::folder::Position {
+        let widen = |index: u32| usize::try_from(index).unwrap_or(usize::MAX);
+        crate::folder::Position {
+            document: widen(self.index),
+            item: self.item.map(widen),
+        }
+    }
 }
 
 /// An object on its way through a build.

@@ -14,6 +14,7 @@ use super::lines::{LineIndex, offset};
 use super::manifest::{Manifests, Unreadable, take_apart, whole};
 use super::node::{Content, FileId, Node, Site, Supplier};
 use super::scalar::{Moment, moment, resolve};
+use crate::encoding::{self, Utf16};
 use crate::yaml::{self, Document, Entry, Kind, Meaning, Style};
 
 /// What the documents are read for.
@@ -31,8 +32,8 @@ pub(crate) fn manifests(
     file: FileId,
     purpose: Purpose,
 ) -> Result<Manifests, Unreadable> {
-    let text = std::str::from_utf8(bytes).map_err(|_| whole("the file is not UTF-8"))?;
-    let composed = yaml::compose(text).map_err(|error| Unreadable {
+    let text = encoding::decode(bytes).ok_or_else(|| whole("the file is not UTF-8"))?;
+    let composed = yaml::compose(&text).map_err(|error| Unreadable {
         line: error.line,
         field: None,
         message: format!("the file does not parse: {}", error.problem),
@@ -51,13 +52,18 @@ pub(crate) fn manifests(
     };
     let mut found = VecDeque::new();
     let is_alone = composed.documents.len() == 1;
+    if Utf16::of(bytes).is_some() && composed.documents.iter().skip(1).any(|it| !it.is_empty()) {
+        return Err(whole(
+            "it is UTF-16 with several documents, of which kustomize reads only the first",
+        ));
+    }
     for (index, document) in composed.documents.into_iter().enumerate() {
         reader.check_marker(index, &document)?;
         reader.anchors.clear();
         reader.rewrites = is_rewritten(&document, is_alone);
         let line = reader.line(document.root.start);
         let node = reader.value(document.root, ValuePosition::Object)?;
-        found.push_back((offset(index), line, node));
+        found.push_back((offset(index), None, line, node));
     }
     Ok(Manifests {
         list: take_apart(found)?,

@@ -114,7 +114,8 @@ pub(super) fn edited(
     text: &str,
     change: impl FnOnce(&mut Map<String, Value>) -> Result<(), Unlistable>,
 ) -> Result<String, Unlistable> {
-    let documents = yaml::values(text).map_err(|_| Unlistable::NotOneDocument)?;
+    let mut documents = yaml::values(text).map_err(|_| Unlistable::NotOneDocument)?;
+    while documents.pop_if(|last| last.is_null()).is_some() {}
     let [mut kustomization] =
         <[Value; 1]>::try_from(documents).map_err(|_| Unlistable::NotOneDocument)?;
     let fields = kustomization

@@ -168,6 +168,7 @@ fn line(tree: FileTree<'_>, path: &RepoPath, at: u32) -> Result<u32, ReadError> 
     let Content::Bytes(bytes) = tree.contents.read(content)? else {
         return Ok(1);
     };
+    let bytes = crate::encoding::as_utf8(&bytes);
     let end = usize::try_from(at).unwrap_or(usize::MAX).min(bytes.len());
     let breaks = bytes[..end].iter().filter(|byte| **byte == b'\n').count();
     Ok(u32::try_from(breaks + 1).unwrap_or(u32::MAX))

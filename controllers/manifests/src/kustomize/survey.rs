@@ -6,7 +6,7 @@ use model::files::ReadError;
 use model::{Actor, FolderPath, Location, RepoPath};
 
 use super::generator::file_source;
-use super::graph::{Generator, PatchFile, Reader, Resource};
+use super::graph::{Generator, PatchFile, Reader, Resource, is_in};
 use super::issue::{Feature, Issue, location};
 use super::load::{Loader, Seen};
 use super::parse::{FILE_NAMES, Located};
@@ -50,6 +50,8 @@ impl Survey<'_, '_> {
             resources: Vec::new(),
             patches: Vec::new(),
             unread: Vec::new(),
+            mentioned: Vec::new(),
+            lacks_resource: false,
             generators: Vec::new(),
             issues,
             path,
@@ -61,6 +63,12 @@ impl Survey<'_, '_> {
         self.follow_resources(&mut reader);
         self.follow_patches(&mut reader)?;
         self.follow_inputs(&mut reader);
+        let mentions = reader.kustomization.mentions.iter();
+        let mentioned = mentions.filter_map(|path| self.resource(path).ok());
+        reader.mentioned = mentioned.collect();
+        reader
+            .mentioned
+            .retain(|it| !matches!(it, Resource::Folder(folder) if is_in(self.folder, folder)));
         Ok(Some(reader))
     }
 
@@ -74,6 +82,7 @@ impl Survey<'_, '_> {
                     line: entry.line,
                 }),
                 Err(lost) => {
+                    reader.lacks_resource |= matches!(lost, Lost::Missing);
                     let at = location(&reader.path, entry.line, Some(field));
                     reader
                         .issues

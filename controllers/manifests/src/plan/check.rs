@@ -3,12 +3,13 @@
 use serde_json::Value;
 
 use super::edits::{FileWork, NewText};
+use super::texts::OpenFile;
 use crate::yaml;
 
 /// Says whether the new text holds exactly: every untouched document with its old bytes, every edited one with
 /// the wanted value, none of the removed ones, and the new ones behind them.
-pub(crate) fn holds(before: Option<&str>, after: &NewText, work: &FileWork) -> bool {
-    let before = before.unwrap_or_default();
+pub(crate) fn holds(open: &OpenFile, after: &NewText, work: &FileWork) -> bool {
+    let before = open.text.as_deref().unwrap_or_default();
     let NewText::Text(after) = after else {
         return work.edits.is_empty() && work.additions.is_empty();
     };
@@ -18,16 +19,22 @@ pub(crate) fn holds(before: Option<&str>, after: &NewText, work: &FileWork) -> b
     let Ok(values) = yaml::values(after) else {
         return false;
     };
-    let mut found = new.iter().zip(&values);
-    for (index, slice) in old.iter().enumerate() {
-        if work.removals.contains_key(&index) {
+    let edited = work.edited(&open.values);
+    let (removed, lists) = work.removed(&open.values);
+    // Empty documents mean nothing, and their separators may be reused.
+    let mut found = new
+        .iter()
+        .zip(&values)
+        .filter(|(_, value)| !value.is_null());
+    for (index, (slice, value)) in old.iter().zip(&open.values).enumerate() {
+        if removed.contains(&index) || value.is_null() {
             continue;
         }
         let Some((new, value)) = found.next() else {
             return false;
         };
-        let right = match work.edits.get(&index) {
-            Some(edit) => yaml::same(value, &edit.wanted),
+        let right = match lists.get(&index).or(edited.get(&index).map(AsRef::as_ref)) {
+            Some(wanted) => yaml::same(value, wanted),
             None => slice == new,
         };
         if !right {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{RepoPath, ResourceId};
+use model::{DesiredObject, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::built::is_as_wanted;
@@ -21,6 +21,8 @@ pub(super) struct Expected<'w> {
     pub(super) come: BTreeMap<&'w ResourceId, (Value, &'w RepoPath)>,
     /// Objects whose document is encrypted, so that nobody knows what it says (SE-6).
     pub(super) unchecked: BTreeSet<&'w ResourceId>,
+    /// Those of them that get a new file, each with that file.
+    pub(super) new_encrypted: BTreeMap<&'w ResourceId, (&'w DesiredObject, &'w RepoPath)>,
 }
 
 /// In what a build is not as expected.
@@ -31,6 +33,16 @@ pub(super) struct Problem {
 }
 
 impl Expected<'_> {
+    /// Returns the objects that get a new document, each with its file.
+    pub(super) fn new_files(&self) -> impl Iterator<Item = (&ResourceId, &RepoPath)> {
+        let plain = self.come.iter().map(|(id, (_, path))| (*id, *path));
+        plain.chain(
+            self.new_encrypted
+                .iter()
+                .map(|(id, (_, path))| (*id, *path)),
+        )
+    }
+
     /// Says whether a build makes something that goes, or that nobody can read.
     pub(super) fn concerns(&self, folder: AcceptedFolder<'_>, render: &Render) -> bool {
         let mut objects = render.objects.iter();
@@ -71,6 +83,9 @@ pub(super) fn compare(
         if expected.gone.contains(id) {
             return Some(whole(format!("{id} would still be built")));
         }
+        if expected.new_encrypted.contains_key(id) {
+            found.insert(id);
+        }
         if let Some((wanted, _)) = expected.come.get(id) {
             if !is_as_wanted(object, wanted) {
                 let field = difference(object, wanted);
@@ -87,8 +102,9 @@ pub(super) fn compare(
             found.insert(id);
         }
     }
-    let mut come = expected.come.iter();
-    let missing = come.find(|(id, (_, path))| new.contains(*path) && !found.contains(*id));
+    let missing = expected
+        .new_files()
+        .find(|(id, path)| new.contains(*path) && !found.contains(*id));
     if let Some((id, _)) = missing {
         return Some(whole(format!(
             "{id} would not be built, or in another namespace"

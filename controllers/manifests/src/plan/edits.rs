@@ -4,6 +4,7 @@
 //! result does not depend on the order in which the wishes came (MD-3). An action that fails is refused by
 //! itself and leaves the others alone (D53).
 
+use std::borrow::{Borrow, Cow};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -11,8 +12,9 @@ use model::{DesiredObject, LARGEST_FILE, Location, Refusal, RepoPath, ResourceId
 use serde_json::{Map, Value};
 
 use super::refuse;
+use super::texts::OpenFile;
 use super::wanted::leave_namespace_out;
-use crate::folder::Document;
+use crate::folder::{Document, ITEMS, Position, list_items};
 use crate::placement::Unplaced;
 use crate::yaml;
 
@@ -20,9 +22,9 @@ use crate::yaml;
 #[derive(Default)]
 pub(crate) struct FileWork {
     /// Documents that get another value, by their position.
-    pub(crate) edits: BTreeMap<usize, Edit>,
+    pub(crate) edits: BTreeMap<Position, Edit>,
     /// Documents that go, by their position; builds can make several objects of one.
-    pub(crate) removals: BTreeMap<usize, BTreeSet<ResourceId>>,
+    pub(crate) removals: BTreeMap<Position, BTreeSet<ResourceId>>,
     /// Documents that come, in the order of their objects' identities, each once.
     pub(crate) additions: Vec<Addition>,
 }
@@ -47,6 +49,42 @@ impl FileWork {
     /// Says whether there is nothing to do.
     pub(crate) fn is_empty(&self) -> bool {
         self.edits.is_empty() && self.removals.is_empty() && self.additions.is_empty()
+    }
+
+    /// Returns the YAML documents that the work edits, with their new values.
+    pub(crate) fn edited<'w>(&'w self, values: &[Value]) -> BTreeMap<usize, Cow<'w, Value>> {
+        edited(values, &self.edits)
+    }
+
+    /// Returns the YAML documents that the work removes, and the new values of the lists that only lose items.
+    pub(crate) fn removed(&self, values: &[Value]) -> (BTreeSet<usize>, BTreeMap<usize, Value>) {
+        let (mut removed, mut lists) = (BTreeSet::new(), BTreeMap::new());
+        let mut edited = self.edited(values);
+        for position in self.removals.keys().rev() {
+            let document = position.document;
+            let Some(item) = position.item else {
+                removed.insert(document);
+                continue;
+            };
+            let list = lists
+                .entry(document)
+                .or_insert_with(|| match edited.remove(&document) {
+                    Some(list) => list.into_owned(),
+                    None => values.get(document).cloned().unwrap_or_default(),
+                });
+            if let Some(Value::Array(items)) = list.get_mut(ITEMS)
+                && item < items.len()
+            {
+                items.remove(item);
+            }
+        }
+        let is_empty = |list: &Value| list_items(list).is_some_and(<[Value]>::is_empty);
+        removed.extend(
+            lists
+                .extract_if(.., |_, list| is_empty(list))
+                .map(|(at, _)| at),
+        );
+        (removed, lists)
     }
 
     /// Returns the objects that the work is for.
@@ -103,18 +141,20 @@ pub(crate) struct Done {
 /// Does the work on one file.
 pub(crate) fn apply(
     path: &RepoPath,
-    text: Option<&str>,
+    open: &OpenFile,
     documents: &[Document],
     mut work: FileWork,
 ) -> Done {
     let mut refused = BTreeMap::new();
-    let before = text.unwrap_or_default();
-    let edited = edit(before, documents, &mut work, &mut refused);
-    let all_go = !documents.is_empty() && work.removals.len() == documents.len();
+    let (before, values) = (open.text.as_deref().unwrap_or_default(), &open.values[..]);
+    let edited = edit(before, values, documents, &mut work, &mut refused);
+    let (removed, _) = work.removed(values);
+    let is_gone = |(at, value): (usize, &Value)| value.is_null() || removed.contains(&at);
+    let all_go = !removed.is_empty() && values.iter().enumerate().all(is_gone);
     let kept = if all_go {
         yaml::only_header(before)
     } else {
-        remove(edited, documents, &mut work, &mut refused)
+        remove(edited, values, documents, &mut work, &mut refused)
     };
     let added = add(path, kept, &mut work, &mut refused);
     let gone = all_go && work.additions.is_empty();
@@ -129,28 +169,64 @@ pub(crate) fn apply(
     }
 }
 
+/// Returns the document at a position of the work.
+pub(crate) fn document_at(documents: &[Document], position: Position) -> &Document {
+    let found = documents.binary_search_by_key(&position, Document::position);
+    &documents[found.expect("because work is only planned for documents of the file")]
+}
+
+fn edited<'e>(
+    values: &[Value],
+    edits: impl IntoIterator<Item = (&'e Position, &'e Edit)>,
+) -> BTreeMap<usize, Cow<'e, Value>> {
+    let mut documents = BTreeMap::new();
+    for (position, edit) in edits {
+        let at = position.document;
+        if position.item.is_none() {
+            documents.insert(at, Cow::Borrowed(&edit.wanted));
+            continue;
+        }
+        let list = || Cow::Owned(values.get(at).cloned().unwrap_or_default());
+        position.put(
+            documents.entry(at).or_insert_with(list).to_mut(),
+            edit.wanted.clone(),
+        );
+    }
+    documents
+}
+
+fn edit_text(
+    text: &str,
+    documents: &BTreeMap<usize, impl Borrow<Value>>,
+) -> Result<String, yaml::EditError> {
+    let changes: Vec<(usize, &Value)> = documents
+        .iter()
+        .map(|(at, value)| (*at, value.borrow()))
+        .collect();
+    yaml::edit(text, &changes)
+}
+
 /// Edits all documents at once, and one by one where that fails, to find the ones that cannot be.
 fn edit(
     text: &str,
+    values: &[Value],
     documents: &[Document],
     work: &mut FileWork,
     refused: &mut BTreeMap<ResourceId, Refusal>,
 ) -> String {
-    let all: Vec<(usize, &Value)> = work
-        .edits
-        .iter()
-        .map(|(index, edit)| (*index, &edit.wanted))
-        .collect();
-    match yaml::edit(text, &all) {
+    match edit_text(text, &work.edited(values)) {
         Ok(edited) if fits(&edited) => return edited,
         Ok(_) | Err(_) => {}
     }
     let mut current = text.to_owned();
-    work.edits.retain(|index, edit| {
-        let document = &documents[*index];
-        let refusal = match yaml::edit(&current, &[(*index, &edit.wanted)]) {
+    let mut values = values.to_vec();
+    work.edits.retain(|position, edit| {
+        let document = document_at(documents, *position);
+        let wanted = edited(&values, [(position, &*edit)]);
+        let refusal = match edit_text(&current, &wanted) {
             Ok(edited) if fits(&edited) => {
                 current = edited;
+                position.put(&mut values[position.document], edit.wanted.clone());
                 return true;
             }
             Ok(_) => refuse::too_large(&edit.id, refuse::at_document(document)),
@@ -164,13 +240,14 @@ fn edit(
 
 fn remove(
     text: String,
+    values: &[Value],
     documents: &[Document],
     work: &mut FileWork,
     refused: &mut BTreeMap<ResourceId, Refusal>,
 ) -> String {
     if documents.iter().filter(|one| one.encrypted).count() > 1 {
         work.removals.retain(|index, gone| {
-            let document = &documents[*index];
+            let document = document_at(documents, *index);
             for id in gone.iter().filter(|_| document.encrypted) {
                 refused.insert(id.clone(), refuse::shared_encrypted_file(id, document));
             }
@@ -180,13 +257,20 @@ fn remove(
     if work.removals.is_empty() {
         return text;
     }
-    let positions: Vec<usize> = work.removals.keys().copied().collect();
-    match yaml::remove(&text, &positions) {
+    let (removed, lists) = work.removed(values);
+    let removed: Vec<usize> = removed.into_iter().collect();
+    let shortened = if lists.is_empty() {
+        Ok(text.clone())
+    } else {
+        edit_text(&text, &lists)
+    };
+    match shortened.and_then(|text| yaml::remove(&text, &removed)) {
         Ok(kept) => kept,
         Err(error) => {
             for (index, gone) in std::mem::take(&mut work.removals) {
                 for id in gone {
-                    let refusal = refuse::not_expressible(&id, &documents[index], &error);
+                    let refusal =
+                        refuse::not_expressible(&id, document_at(documents, index), &error);
                     refused.insert(id, refusal);
                 }
             }

@@ -69,6 +69,9 @@ pub(super) struct Held<'a> {
     /// Whether the namespace goes when the document is written for another reason (D54).
     pub(super) loses_namespace: bool,
     pub(super) defaults: &'a Defaults,
+    pub(super) path: &'a RepoPath,
+    /// The nearest `.sops.yaml`, with its text.
+    pub(super) config: Option<(&'a RepoPath, &'a str)>,
 }
 
 /// Writes sealed documents the way every document of ours is written.
@@ -159,6 +162,19 @@ impl EncryptionContext<'_> {
         }
         check_version(&before, object)?;
         let after = spelled(after, !held.loses_namespace);
+        let recipients = self.other_recipients(&document, held)?;
+        if let (Some(open), Some(recipients)) = (&open, &recipients) {
+            if yaml::same(
+                &Value::Object(open.plaintext().expose().clone()),
+                &Value::Object(after.clone()),
+            ) {
+                return Ok(Encrypted::Unchanged);
+            }
+            let encrypted = self
+                .encryptor()
+                .rewrite_for(id, &document, &after, recipients)?;
+            return Ok(Encrypted::New(encrypted, EncryptReason::Changed));
+        }
         if let Some(open) = open {
             let encrypted = self.encryptor().change(id, &open, &after)?;
             return Ok(encrypted.map_or(Encrypted::Unchanged, |new| {
@@ -171,8 +187,37 @@ impl EncryptionContext<'_> {
                 EncryptReason::Unproven
             }
         };
-        let encrypted = self.encryptor().rewrite(id, &document, &after)?;
+        let encrypted = match recipients {
+            Some(recipients) => self
+                .encryptor()
+                .rewrite_for(id, &document, &after, &recipients)?,
+            None => self.encryptor().rewrite(id, &document, &after)?,
+        };
         Ok(Encrypted::New(encrypted, reason))
+    }
+
+    /// Returns the recipients of the matching creation rule if the document has others. A rule that cannot be followed
+    /// changes nothing; one that lacks a recipient of the target is an error, as it is for a new file.
+    fn other_recipients(
+        &self,
+        document: &EncryptedDocument,
+        held: &Held<'_>,
+    ) -> Result<Option<Vec<Recipient>>, NotEncrypted> {
+        let target = &self.encryption.recipients;
+        let Some(config) = held
+            .config
+            .and_then(|(at, text)| SopsConfig::read(at, text).ok())
+        else {
+            return Ok(None);
+        };
+        let current = document.recipients().map(str::to_owned).collect();
+        match config.rule_recipients(held.path, target) {
+            Ok(Some(named)) if !crate::folder::same_recipients(&current, &named) => {
+                let creation = config.creation(held.path, target)?;
+                Ok(Some(creation.recipients.into_iter().collect()))
+            }
+            Ok(_) | Err(_) => Ok(None),
+        }
     }
 }
 

@@ -1,6 +1,8 @@
 //! Sensitive objects: their documents are compared and sealed, and never written in plain text.
 
-use model::{DesiredObject, Location, ReadError, Refusal, RepoPath, ResourceId};
+use std::sync::Arc;
+
+use model::{DesiredObject, FileTree, Location, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::edits::Addition;
@@ -10,9 +12,11 @@ use super::planner::{Planner, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
 use super::texts::OpenFile;
+use crate::encoding;
 use crate::folder::{Document, Made};
 use crate::kustomize::change::supplied;
 use crate::kustomize::supplier::{Supply, SupplyKind, additions};
+use crate::kustomize::{Render, Rendered};
 use crate::yaml::{self, FieldPath};
 
 impl Planner<'_, '_> {
@@ -24,6 +28,7 @@ impl Planner<'_, '_> {
         object: &DesiredObject,
     ) -> Result<Decision, ReadError> {
         let open = self.texts.open(&document.path)?;
+        let config = self.nearest_config(&document.path)?;
         let (Some(text), Some(encryption_context)) =
             (open.text.as_deref(), &mut self.encryption_context)
         else {
@@ -31,7 +36,11 @@ impl Planner<'_, '_> {
         };
         let held = Held {
             text,
-            value: open.values.get(document.index).unwrap_or(&Value::Null),
+            value: &open.value(document),
+            path: &document.path,
+            config: config
+                .as_ref()
+                .and_then(|(open, at)| Some((at, open.text.as_deref()?))),
             has_namespace: document.has_namespace(),
             loses_namespace: self.policy.serialize_namespace == Some(false),
             defaults: &self.policy.defaults,
@@ -39,6 +48,15 @@ impl Planner<'_, '_> {
         match encryption_context.update(object, &held) {
             Ok(Encrypted::Unchanged) => Ok(Decision::NoChange),
             Ok(Encrypted::Diverged(token)) => Ok(diverged(id, document, &open, &token)),
+            Ok(Encrypted::New(bytes, _))
+                if encoding::is_json(text)
+                    && !encoding::is_json(&String::from_utf8_lossy(bytes.as_bytes())) =>
+            {
+                let error = yaml::EditError::NotExpressible;
+                Ok(Decision::refused(refuse::not_expressible(
+                    id, document, &error,
+                )))
+            }
             Ok(Encrypted::New(bytes, reason)) => {
                 self.reasons.push(EncryptedObject {
                     id: id.clone(),
@@ -68,7 +86,7 @@ impl Planner<'_, '_> {
         object: &DesiredObject,
     ) -> Result<Option<Decision>, ReadError> {
         let open = self.texts.open(&document.path)?;
-        let held = open.values.get(document.index).unwrap_or(&Value::Null);
+        let held = &*open.value(document);
         let wanted = sensitive::wanted_open(held, object, &self.policy.defaults);
         let token = sensitive::lost_tokens(held, &wanted).next();
         Ok(token.map(|token| diverged(id, document, &open, &token)))
@@ -83,27 +101,40 @@ impl Planner<'_, '_> {
     ) -> Result<Option<Refusal>, ReadError> {
         let made = self.folder.made(id).iter();
         for (render, rendered) in made.filter_map(|made| self.folder.object(made)) {
-            let built = rendered.node.to_value();
-            let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
-            let mut added = additions(self.tree, render, rendered)?;
-            added.retain(|(field, _)| sensitive::is_overridden(&built, &wanted, field));
-            // A token comes first: it says that the whole folder is applied with substitution (D56).
-            for token in sensitive::lost_tokens(&built, &wanted) {
-                if let Some((field, supply)) = added.iter().find(|(field, _)| *field == token.field)
-                {
-                    let at = at_supply(field, supply);
-                    return Ok(Some(refuse::token_in(id, at, field, token.has_live_value)));
-                }
+            if let Some(refusal) = self.overridden_in(self.tree, (render, rendered), object)? {
+                return Ok(Some(refusal));
             }
-            if let Some((field, supply)) = added.first() {
-                let by = if supply.kind == SupplyKind::Patch {
-                    "a patch"
-                } else {
-                    "a kustomization"
-                };
-                let refusal = supplied(at_supply(field, supply), by);
-                return Ok(Some(refuse::of_object(id, refusal)));
+        }
+        Ok(None)
+    }
+
+    /// Refuses a sensitive object if one build of `tree` overrides a value of it.
+    pub(super) fn overridden_in(
+        &self,
+        tree: FileTree<'_>,
+        (render, rendered): (&Render, &Rendered),
+        object: &DesiredObject,
+    ) -> Result<Option<Refusal>, ReadError> {
+        let id = object.id();
+        let built = rendered.node.to_value();
+        let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
+        let mut added = additions(tree, render, rendered)?;
+        added.retain(|(field, _)| sensitive::is_overridden(&built, &wanted, field));
+        // A token comes first: it says that the whole folder is applied with substitution (D56).
+        for token in sensitive::lost_tokens(&built, &wanted) {
+            if let Some((field, supply)) = added.iter().find(|(field, _)| *field == token.field) {
+                let at = at_supply(field, supply);
+                return Ok(Some(refuse::token_in(id, at, field, token.has_live_value)));
             }
+        }
+        if let Some((field, supply)) = added.first() {
+            let by = if supply.kind == SupplyKind::Patch {
+                "a patch"
+            } else {
+                "a kustomization"
+            };
+            let refusal = supplied(at_supply(field, supply), by);
+            return Ok(Some(refuse::of_object(id, refusal)));
         }
         Ok(None)
     }
@@ -144,6 +175,8 @@ impl Planner<'_, '_> {
             value,
             has_namespace: value.pointer("/metadata/namespace").is_some(),
             loses_namespace: false,
+            path: &path,
+            config: None,
             defaults: &self.policy.defaults,
         };
         Ok(match encryption_context.update(object, &held) {
@@ -164,16 +197,10 @@ impl Planner<'_, '_> {
         let id = object.id();
         if let Some(plain) = self.folder.find(id) {
             let open = self.texts.open(&plain.path)?;
-            let held = open.values.get(plain.index).unwrap_or(&Value::Null);
+            let held = &*open.value(plain);
             sensitive::inherit_metadata(&mut value, held, object, &self.policy.defaults);
         }
-        let mut config = None;
-        for at in encrypt::config_paths(path) {
-            if self.tree.files.get(&at).is_some() {
-                config = Some((self.texts.open(&at)?, at));
-                break;
-            }
-        }
+        let config = self.nearest_config(path)?;
         let Some(encryption_context) = &mut self.encryption_context else {
             return Ok(Some(refuse::sensitive(id, None)));
         };
@@ -210,11 +237,23 @@ impl Planner<'_, '_> {
         }
         let folder = self.folder;
         if let Some(plain) = folder.find(id) {
-            let (at, index) = (plain.path.clone(), plain.index);
+            let (at, index) = (plain.path.clone(), plain.position());
             let removals = &mut self.work(&at).removals;
             removals.entry(index).or_default().insert(id.clone());
         }
         Ok(None)
+    }
+
+    /// Opens the `.sops.yaml` that applies to a file.
+    fn nearest_config(
+        &mut self,
+        path: &RepoPath,
+    ) -> Result<Option<(Arc<OpenFile>, RepoPath)>, ReadError> {
+        let mut paths = encrypt::config_paths(path).into_iter();
+        match paths.find(|at| self.tree.files.get(at).is_some()) {
+            Some(at) => Ok(Some((self.texts.open(&at)?, at))),
+            None => Ok(None),
+        }
     }
 
     /// Returns the configuration of SOPS that comes with the first sealed document that no file covers (D57), or
@@ -262,7 +301,7 @@ fn at_supply(field: &FieldPath, supply: &Supply) -> Location {
 fn diverged(id: &ResourceId, document: &Document, open: &OpenFile, token: &Token) -> Decision {
     let at = Location {
         path: document.path.clone(),
-        line: open.line_of(document.index, &token.field),
+        line: open.line_of(document, &token.field),
         field: Some(token.field.to_string()),
     };
     Decision::refused(refuse::token_in(id, at, &token.field, token.has_live_value))

@@ -33,11 +33,10 @@ impl Planner<'_, '_> {
         }
         for made in folder.made(id) {
             let open = self.texts.open(&document.path)?;
-            let (Some((_, rendered)), Some(held)) =
-                (folder.object(made), open.values.get(document.index))
-            else {
+            let Some((_, rendered)) = folder.object(made) else {
                 continue;
             };
+            let held = &*open.value(document);
             // A plain document is replaced by a new one, which does not keep its `stringData`.
             let wanted = if document.encrypted {
                 sensitive::wanted_open(held, object, &self.policy.defaults)
@@ -52,7 +51,9 @@ impl Planner<'_, '_> {
                 continue;
             }
             let mut values = open.values.clone();
-            values[document.index] = stand_in;
+            document
+                .position()
+                .put(&mut values[document.index], stand_in);
             let texts = values
                 .iter()
                 .filter_map(Value::as_object)

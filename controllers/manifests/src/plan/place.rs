@@ -19,6 +19,13 @@ impl Planner<'_, '_> {
         id: &ResourceId,
         object: &Arc<DesiredObject>,
     ) -> Option<Decision> {
+        if self.folder.find(id).is_none()
+            && let Some((at, is_missing)) = self.folder.unresolved(id, &object.served().kind)
+        {
+            return Some(Decision::refused(refuse::unresolved_namespace(
+                id, at, is_missing,
+            )));
+        }
         let roots: Vec<&FolderPath> = self.folder.builds().keys().collect();
         if roots.len() > 1 {
             return Some(Decision::refused(refuse::ambiguous(id, &roots)));
@@ -124,13 +131,14 @@ impl Planner<'_, '_> {
         else {
             return false;
         };
-        wanting.iter().all(|(id, is_sensitive)| {
-            *is_sensitive
-                && self
-                    .folder
-                    .find(id)
-                    .is_some_and(|own| own.path == only.path)
-        })
+        !self.folder.holds_unnamed(path)
+            && wanting.iter().all(|(id, is_sensitive)| {
+                *is_sensitive
+                    && self
+                        .folder
+                        .find(id)
+                        .is_some_and(|own| own.path == only.path)
+            })
     }
 
     /// Says what stands at the path of a new document.

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{DesiredObject, FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
-use serde_json::Value;
+
 use sops::EncryptedBytes;
 
 use super::built::{BuildChanges, Changes};
 use super::desired_changes::{DesiredChange, DesiredChanges};
-use super::edits::{Edit, FileWork, NewText, apply};
+use super::edits::{Edit, FileWork, NewText, apply, document_at};
 use super::encrypt::EncryptionContext;
 use super::intent::{DecidedActions, DecidedRemoval, RemovalCause};
 use super::outcome::{
@@ -23,6 +23,7 @@ use super::structure::Work;
 use super::texts::Texts;
 use super::wanted::{comparable, scaled, without_namespace};
 use super::{Explanations, bootstrap, check};
+use crate::encoding;
 use crate::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Digest, Document};
 use crate::kustomize::{Cache, Render};
@@ -187,14 +188,14 @@ impl<'a, 's> Planner<'a, 's> {
             return Ok(Decision::NoChange);
         }
         let open = self.texts.open(&document.path)?;
-        let held = open.values.get(document.index).unwrap_or(&Value::Null);
+        let held = &*open.value(document);
         self.scaled.extend(scaled(&document.path, held, object));
         let mut value = comparable(document, held, object, &self.policy.defaults);
         if yaml::same(held, &value) {
             return Ok(Decision::NoChange);
         }
         if let Some(divergence) = divergences(held, &value).first() {
-            let line = open.line_of(document.index, &divergence.field);
+            let line = open.line_of(document, &divergence.field);
             let refusal = refuse::token(id, document, line, divergence);
             return Ok(Decision::refused(refusal));
         }
@@ -205,12 +206,12 @@ impl<'a, 's> Planner<'a, 's> {
             return Ok(Decision::refused(refuse::mixed_file(id, document)));
         }
         if let Some((line, problem)) = &document.problem {
-            let field = open.field_in(document.index, *line);
+            let field = open.field_in(document, *line);
             let refusal = refuse::not_editable(id, document, (*line, field), problem);
             return Ok(Decision::refused(refusal));
         }
         if *document.api_version != object.served().api_version() {
-            let line = open.line_of(document.index, &FieldPath::of_keys(&["apiVersion"]));
+            let line = open.line_of(document, &FieldPath::of_keys(&["apiVersion"]));
             let refusal = refuse::other_version(id, document, line, object);
             return Ok(Decision::refused(refusal));
         }
@@ -222,7 +223,9 @@ impl<'a, 's> Planner<'a, 's> {
             id: id.clone(),
             wanted: value,
         };
-        self.work(&document.path).edits.insert(document.index, edit);
+        self.work(&document.path)
+            .edits
+            .insert(document.position(), edit);
         Ok(Decision::Edited {
             path: document.path.clone(),
         })
@@ -253,7 +256,7 @@ impl<'a, 's> Planner<'a, 's> {
             // Plain documents would stay behind in a file for encrypted ones.
             return Decision::refused(refuse::mixed_file(id, document));
         }
-        let index = document.index;
+        let index = document.position();
         let removals = &mut self.work(&path).removals;
         removals.entry(index).or_default().insert(id.clone());
         Decision::Removed { path }
@@ -285,6 +288,16 @@ impl<'a, 's> Planner<'a, 's> {
             contents.insert(path.clone(), content);
         }
         contents.extend(self.write_files(work, desired_changes)?);
+        // Planning works on UTF-8 throughout; a UTF-16 file gets its encoding back here.
+        for (path, content) in &mut contents {
+            if let FileContent::Plain(bytes) = content
+                && let Some(order) = self.texts.utf16(path)?
+                && !self.folder.is_generator_input(path)
+                && let Ok(text) = std::str::from_utf8(bytes)
+            {
+                *bytes = order.encode(text);
+            }
+        }
         let edits = contents.into_iter().map(|(path, content)| {
             let is_plain = !matches!(content, FileContent::Encrypted(_));
             let held_secret = is_plain && self.folder.holds_secret(&path);
@@ -305,15 +318,22 @@ impl<'a, 's> Planner<'a, 's> {
         let open = self.texts.open(path)?;
         let before = open.text.as_deref();
         let documents = self.folder.documents_of(path).unwrap_or_default();
-        let done = apply(path, before, documents, work);
-        if !check::holds(before, &done.text, &done.work) {
+        let done = apply(path, &open, documents, work);
+        if !check::holds(&open, &done.text, &done.work) {
             let refused = refuse_all(path, documents, done.work, done.refused);
             return Ok((None, refused));
         }
         let content = match done.text {
             NewText::Removed => Some(FileContent::Removed),
             NewText::Text(text) if Some(text.as_str()) == before || text.is_empty() => None,
-            NewText::Text(text) => Some(FileContent::Plain(text.into_bytes())),
+            NewText::Text(text) => {
+                match encoding::file_text(path, before.unwrap_or_default(), text) {
+                    Some(text) => Some(FileContent::Plain(text.into_bytes())),
+                    None => {
+                        return Ok((None, refuse_all(path, documents, done.work, done.refused)));
+                    }
+                }
+            }
         };
         Ok((content, done.refused))
     }
@@ -377,9 +397,8 @@ fn refuse_all(
     let removed = work.removals.into_iter();
     let removed = removed.flat_map(|(index, gone)| gone.into_iter().map(move |id| (index, id)));
     for (index, id) in edited.chain(removed) {
-        if let Some(document) = documents.get(index) {
-            refused.insert(id.clone(), refuse::not_expressible(&id, document, &error));
-        }
+        let refusal = refuse::not_expressible(&id, document_at(documents, index), &error);
+        refused.insert(id, refusal);
     }
     for addition in work.additions {
         let (id, path) = (addition.object.id(), path.clone());

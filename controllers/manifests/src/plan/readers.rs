@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{FolderPath, ReadError, Refusal};
+use model::{FolderPath, ReadError, Refusal, RepoPath};
 
 use super::built::Changes;
 use super::planner::Planner;
@@ -49,8 +49,13 @@ impl Planner<'_, '_> {
         let already = self.changed.clone();
         let mut elsewhere = Vec::new();
         for root in roots.into_iter().flatten() {
-            // What is broken already is not for us to judge.
             let Ok(before) = self.build_on(&root, &already)? else {
+                // We cannot render it, but kustomize may: it counts as changed if it reads a changed file.
+                let is_changed = |path: &RepoPath| changed.get(path) != already.get(path);
+                let graph = self.readers.as_ref().map(|readers| &readers.graph);
+                if graph.is_some_and(|graph| graph.may_change(&root, is_changed)) {
+                    elsewhere.push(root);
+                }
                 continue;
             };
             match self.build_on(&root, changed)? {

@@ -272,6 +272,31 @@ pub(crate) fn several_namespaces(
     }
 }
 
+/// A document has the object's kind and name, and its namespace is left to the applier. A second document would be
+/// overwritten by the first whenever the folder is applied.
+pub(crate) fn unresolved_namespace(id: &ResourceId, at: Location, is_missing: bool) -> Refusal {
+    let (problem, remedy) = if is_missing {
+        (
+            "without a namespace",
+            "set spec.serializeNamespace: false on the GitTarget if the folder is applied to this one namespace, or add metadata.namespace to the document",
+        )
+    } else {
+        (
+            "with a placeholder as its namespace",
+            "write the namespace out in Git",
+        )
+    };
+    Refusal {
+        issue: Some(IssueKind::DuplicateIdentity),
+        message: format!(
+            "{} has a document of this kind and name {problem}, so writing {id} could duplicate it",
+            at.path
+        ),
+        remedy: remedy.to_owned(),
+        ..edit_refusal(id, at)
+    }
+}
+
 /// The folder is not accepted, so the object is not written.
 pub(crate) fn folder(id: &ResourceId, issues: &[Refusal]) -> Refusal {
     let first = issues.first();

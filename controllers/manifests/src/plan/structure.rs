@@ -18,6 +18,7 @@ use super::edits::FileWork;
 use super::outcome::{Decision, FileContent};
 use super::planner::Planner;
 use super::refuse;
+use crate::kustomize::Render;
 use crate::kustomize::overlay::Overlay;
 use crate::kustomize::register::{governing, listing, new_root, relist};
 use crate::kustomize::supplier::{Supply, supplier};
@@ -240,6 +241,11 @@ impl Planner<'_, '_> {
                 Some(DesiredChange::Remove(_)) => drop(expected.gone.insert(id)),
                 Some(DesiredChange::Upsert(object)) if object.is_sensitive() => {
                     expected.unchecked.insert(id);
+                    if let Some(Decision::Created { path, .. }) = self.decisions.get(id)
+                        && let Some((path, _)) = contents.get_key_value(path)
+                    {
+                        expected.new_encrypted.insert(id, (object, path));
+                    }
                 }
                 Some(DesiredChange::Upsert(object)) => {
                     if let Some(Decision::Created { path, .. }) = self.decisions.get(id)
@@ -317,9 +323,35 @@ impl Planner<'_, '_> {
                 }
                 return Ok(Some(refusal));
             }
+            if let Some(refusal) = self.overridden_new(&after, expected, &changed)? {
+                return Ok(Some(refusal));
+            }
             moved.push(root);
         }
         self.readers_agree(&moved, &changed)
+    }
+
+    /// Refuses a new encrypted document with a value that the build overrides.
+    fn overridden_new(
+        &self,
+        after: &Render,
+        expected: &Expected<'_>,
+        changed: &Changes,
+    ) -> Result<Option<Refusal>, ReadError> {
+        if expected.new_encrypted.is_empty() {
+            return Ok(None);
+        }
+        let overlay = Overlay::new(self.tree, changed);
+        for rendered in &after.objects {
+            let id = self.folder.identify(rendered);
+            if let Some((object, _)) = id.and_then(|id| expected.new_encrypted.get(&id).copied())
+                && let Some(refusal) =
+                    self.overridden_in(overlay.tree(), (after, rendered), object)?
+            {
+                return Ok(Some(refusal));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the line that a line of a changed file is now, for a person who looks at the file as it is.
@@ -364,7 +396,7 @@ impl Planner<'_, '_> {
             created.is_some()
                 || reader.is_some_and(|reader| reached.contains(&reader.path.parent()))
         };
-        let paths = expected.come.values().map(|(_, path)| *path);
+        let paths = expected.new_files().map(|(_, path)| path);
         paths.filter(|path| is_of(path)).cloned().collect()
     }
 }

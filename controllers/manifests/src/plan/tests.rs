@@ -523,7 +523,7 @@ fn ns_4_a_document_without_namespace_belongs_to_nobody_until_the_target_says_so(
     let wish = [upsert(&config_map("app", json!({"a": "z"})))];
     let (_, after) = applied(&files, &wish, &policy());
     assert_eq!(text(&after, "live/x.yaml"), Some(bare));
-    assert_eq!(after.files.len(), 2);
+    assert_eq!(after.files.len(), 1);
     let mut policy = policy();
     policy.serialize_namespace = Some(false);
     let (_, after) = applied(&files, &wish, &policy);

@@ -1,10 +1,14 @@
 //! The files that a plan touches, read when they are needed.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use serde_json::Value;
+
+use crate::encoding::{self, Utf16};
+use crate::folder::Document;
 
 use crate::yaml::{self, FieldLines, FieldPath};
 
@@ -32,8 +36,8 @@ pub(crate) struct OpenFile {
 }
 
 impl OpenFile {
-    fn of(bytes: &[u8]) -> Self {
-        let Ok(text) = String::from_utf8(bytes.to_vec()) else {
+    fn of(path: &RepoPath, bytes: &[u8]) -> Self {
+        let Some(text) = encoding::manifest_text(path, bytes).map(Cow::into_owned) else {
             return Self::default();
         };
         let values = yaml::values(&text).unwrap_or_default();
@@ -44,14 +48,20 @@ impl OpenFile {
         }
     }
 
+    /// Returns the value of a document; null if the file does not have it.
+    pub(crate) fn value(&self, document: &Document) -> Cow<'_, Value> {
+        document.position().get(&self.values).unwrap_or_default()
+    }
+
     /// Returns the line of a field of a document, or of the nearest thing above it that is written.
-    pub(crate) fn line_of(&self, document: usize, field: &FieldPath) -> Option<u32> {
-        self.places()?.line_of(document, field)
+    pub(crate) fn line_of(&self, document: &Document, field: &FieldPath) -> Option<u32> {
+        let field = document.position().path_to(field.steps());
+        self.places()?.line_of(document.index, &field)
     }
 
     /// Returns the first field of a document that begins in a line.
-    pub(crate) fn field_in(&self, document: usize, line: u32) -> Option<FieldPath> {
-        self.places()?.field_in(document, line)
+    pub(crate) fn field_in(&self, document: &Document, line: u32) -> Option<FieldPath> {
+        self.places()?.field_in(document.index, line)
     }
 
     fn places(&self) -> Option<&FieldLines> {
@@ -89,7 +99,7 @@ impl<'a> Texts<'a> {
 
     /// Reads a file as these bytes from now on, or as none.
     pub(crate) fn replace(&mut self, path: &RepoPath, bytes: Option<&[u8]>) {
-        let open = bytes.map_or_else(OpenFile::default, OpenFile::of);
+        let open = bytes.map_or_else(OpenFile::default, |bytes| OpenFile::of(path, bytes));
         self.replaced.insert(path.clone(), Arc::new(open));
     }
 
@@ -105,6 +115,17 @@ impl<'a> Texts<'a> {
         let Content::Bytes(bytes) = self.tree.contents.read(content)? else {
             return Ok(OpenFile::default());
         };
-        Ok(OpenFile::of(&bytes))
+        Ok(OpenFile::of(path, &bytes))
+    }
+
+    /// Returns the byte order of a file that the commit stores as UTF-16.
+    pub(crate) fn utf16(&self, path: &RepoPath) -> Result<Option<Utf16>, ReadError> {
+        let Some(FileEntry::Regular { content, .. }) = self.tree.files.get(path) else {
+            return Ok(None);
+        };
+        Ok(match self.tree.contents.read(content)? {
+            Content::Bytes(bytes) => Utf16::of(&bytes),
+            Content::TooLarge { .. } => None,
+        })
     }
 }

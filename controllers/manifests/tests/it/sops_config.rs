@@ -146,11 +146,7 @@ fn d22c_what_is_written_because_nothing_proves_it_is_counted_apart() {
 #[test]
 fn d22b_a_configuration_that_cannot_be_read_is_not_taken_for_none() {
     let one = NewIdentity::generate();
-    let texts: [&[u8]; 3] = [
-        b"creation_rules: {}\n",
-        b"creation_rules: [\n",
-        &[0xff, 0xfe],
-    ];
+    let texts: [&[u8]; 3] = [b"creation_rules: {}\n", b"creation_rules: [\n", &[0xff]];
     for text in texts {
         let mut repository = Repository::default();
         repository

@@ -1231,3 +1231,62 @@ fn d53_an_object_that_is_there_and_left_out_keeps_its_document() {
     assert_eq!(report["leftOut"][0]["name"], "app", "{report}");
     assert!(report["edits"][0].is_null(), "{report}");
 }
+
+#[test]
+fn analyze_suggests_omitting_the_namespace_and_warns_about_a_sops_config_in_a_plain_folder() {
+    let bare = APP.replace("  namespace: team-a\n", "");
+    let config = (".sops.yaml", "creation_rules: []\n");
+    let root = ("kustomization.yaml", "resources: [app.yaml]\n");
+    for (files, is_affected) in [
+        (vec![("app.yaml", bare.as_str()), config], true),
+        (vec![("app.yaml", APP), config, root], false),
+    ] {
+        let dir = repository(&files);
+        let report = json(&run(dir.path(), &["analyze", ".", "--output", "json"], ""));
+        let spec = &report["suggestedGitTargets"][0]["spec"];
+        assert_eq!(spec["serializeNamespace"] == false, is_affected, "{report}");
+        assert_eq!(
+            report["diagnostics"].to_string().contains("spec.ignore"),
+            is_affected
+        );
+    }
+}
+
+#[test]
+fn plan_counts_the_files_that_keep_a_removed_recipient() {
+    let [old, new] = [(); 2].map(|()| sops::NewIdentity::generate().recipient().to_string());
+    let dir = repository(&[("apps/app.yaml", APP)]);
+    let plan = |recipient: &str| {
+        let secret = "{apiVersion: v1, kind: Secret, metadata: {name: s, namespace: team-a}, data: {a: b25l}}";
+        let words = [
+            "plan",
+            "--repository",
+            ".",
+            "--path",
+            "apps",
+            "--upsert",
+            "-",
+            "--write",
+            "--output",
+            "json",
+        ];
+        json(&run(
+            dir.path(),
+            &[&words[..], &["--age-recipient", recipient]].concat(),
+            secret,
+        ))
+    };
+    assert!(plan(&old).get("staleRecipientFiles").is_none());
+    drop(fs::remove_file(dir.path().join("apps/.sops.yaml")));
+    let report = plan(&new);
+    assert_eq!(
+        report["staleRecipientFiles"][0],
+        "apps/team-a/secrets/s.sops.yaml"
+    );
+    assert!(
+        report["diagnostics"][0]
+            .as_str()
+            .unwrap()
+            .starts_with("1 file(s) are encrypted for other recipients")
+    );
+}

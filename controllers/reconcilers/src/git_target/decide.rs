@@ -49,7 +49,7 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         Ok(order) => (Some(order), None),
         Err(problem) => (None, Some(problem)),
     };
-    let encryption = observed.encryption.gate.clone();
+    let encryption = encryption_gate(observed);
     let usable = !matches!(encryption, policy::EncryptionGate::Problem { .. });
     let order = admitted
         .as_ref()
@@ -207,11 +207,27 @@ fn status(observed: &Observed, set: &ConditionSet) -> GitTargetStatus {
             .filter(|_| !suspended)
             .and_then(retention),
         placement: layout::placement(observed, before.placement),
+        stale_recipient_files: view
+            .and_then(|view| Some(count(view.stale_recipients.as_ref()?.files))),
         last_handled_reconcile_at: observed
             .request
             .clone()
             .or(before.last_handled_reconcile_at),
     }
+}
+
+/// Returns the state of encryption, with the files that still have other recipients.
+fn encryption_gate(observed: &Observed) -> policy::EncryptionGate {
+    let mut gate = observed.encryption.gate.clone();
+    let stale = gates::target_view(observed).and_then(|view| view.stale_recipients.as_ref());
+    if let (policy::EncryptionGate::Ready { message }, Some(stale)) = (&mut gate, stale) {
+        *message = format!(
+            "{} file(s) are encrypted for other recipients than their creation rule, or this target, names (first: {}); \
+             name the recipients in .sops.yaml, then run sops updatekeys and sops rotate on each. New {message}",
+            stale.files, stale.first
+        );
+    }
+    gate
 }
 
 fn counted(current: &TargetStreams) -> Streams {

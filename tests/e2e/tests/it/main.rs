@@ -9,6 +9,7 @@
     reason = "a test and its helpers report a failure by panicking"
 )]
 
+mod adopted_folder;
 mod commits;
 mod documents;
 mod plan;

@@ -99,8 +99,12 @@ fn append(text: &str, readings: &[Reading], rng: &mut Rng) -> Result<(), String>
         .iter()
         .map(|reading| reading.value.clone())
         .collect();
-    expected.push(Value::Object(object));
     let values = yaml::values(&after).map_err(|error| format!("{error}: {after:?}"))?;
+    // A separator that ends the text opens the new document instead of an empty one.
+    if values.len() == expected.len() && text.trim_end().ends_with("---") {
+        expected.pop_if(|last| last.is_null());
+    }
+    expected.push(Value::Object(object));
     let same = values.len() == expected.len()
         && values.iter().zip(&expected).all(|(a, b)| yaml::same(a, b));
     ensure(same, || {

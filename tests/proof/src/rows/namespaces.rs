@@ -155,16 +155,16 @@ fn ns_3_alone(rng: &mut Rng) -> Option<Case> {
     Some(draft.finish())
 }
 
-/// A document without a namespace belongs to nobody where nothing says whose it is; a new object of that name gets
-/// a document of its own.
+/// A document without a namespace belongs to nobody where nothing says whose it is; an object of that name is
+/// refused, because a second document would duplicate it.
 fn ns_4(rng: &mut Rng) -> Option<Case> {
     let mut draft = Draft::new(rng);
     draft.policy.serialize_namespace = draft.rng.one(&[None, Some(true)]);
     let held = namespaced(&mut draft);
     let path = super::case::path(&format!("{TEAM}/lies-here.yaml"));
     draft.put(&path, bare(&held));
-    let new = draft.arrives(&held);
-    draft.comes(&built_in(&new), new);
+    draft.arrives(&held);
+    draft.refuses(&held, RefusalCode::WriteBoundaryRefused);
     Some(draft.finish())
 }
 

@@ -119,14 +119,16 @@ impl<'r> Router<'r> {
         names_it: bool,
     ) -> Result<Option<Edit>, ReadError> {
         let object = &self.render.objects[at];
-        let (Some(namespace), Some((path, document))) =
-            (&key.namespace, self.render.document(object))
+        let (Some(namespace), Some((path, position))) =
+            (&key.namespace, self.render.position(object))
         else {
             return Ok(None);
         };
         let is_own = |edit: &Edit| match &edit.target.place {
             FileLocation::Value(written) => {
-                edit.target.file == *path && written.document == document
+                edit.target.file == *path
+                    && written.document == position.document
+                    && written.way.starts_with(position.path_to(&[]).steps())
             }
             FileLocation::Line(_) | FileLocation::NewLine(_) | FileLocation::Content => false,
         };
@@ -141,8 +143,8 @@ impl<'r> Router<'r> {
             (true, true) | (false, false) => return Ok(None),
         };
         let written = Written {
-            document,
-            way: way.to_vec(),
+            document: position.document,
+            way: position.path_to(&way).steps().to_vec(),
             part: Part::Whole,
         };
         let target = Target {
@@ -152,7 +154,7 @@ impl<'r> Router<'r> {
         Ok(Some(Edit { target, says }))
     }
 
-    /// Returns the document of an object; nothing for one that was generated or stands in a list of objects.
+    /// Returns the document of an object; nothing for one that was generated or is in a nested `List`.
     fn source(&mut self, object: &Rendered) -> Result<Option<Source>, ReadError> {
         let file = object.origin.file;
         let Some(path) = self.path(file).filter(|_| !object.origin.generated) else {
@@ -161,21 +163,22 @@ impl<'r> Router<'r> {
         let Ok(manifests) = self.loader.manifests(&path, Purpose::Objects)? else {
             return Ok(None);
         };
-        let of_this = manifests
-            .list
-            .iter()
-            .filter(|manifest| manifest.document == object.origin.index);
+        let of_this = manifests.list.iter().filter(|manifest| {
+            manifest.document == object.origin.index && manifest.item == object.origin.item
+        });
         let [manifest] = of_this.collect::<Vec<_>>()[..] else {
             return Ok(None);
         };
         let Supplier::Document(site) = manifest.node.supplier else {
             return Ok(None);
         };
-        let Some(text) = self.text(&path)? else {
-            return Ok(None);
-        };
-        let is_document = way_in_document(&text, site.at);
-        Ok(is_document.then(|| Source::new(manifest.node.clone(), file)))
+        if let Some(item) = object.origin.position().item {
+            let way = self.text(&path)?.and_then(|text| way_in(&text, site.at));
+            if !way.is_some_and(|(_, way)| matches!(way[..], [_, Step::Item(at)] if at == item)) {
+                return Ok(None);
+            }
+        }
+        Ok(Some(Source::new(manifest.node.clone(), file)))
     }
 
     pub(super) fn path(&self, file: FileId) -> Option<RepoPath> {
@@ -190,7 +193,7 @@ impl<'r> Router<'r> {
     /// Returns the text of a file, where it is one.
     fn text(&mut self, path: &RepoPath) -> Result<Option<String>, ReadError> {
         let bytes = self.loader.bytes(path)?;
-        Ok(bytes.and_then(|bytes| String::from_utf8(bytes.to_vec()).ok()))
+        Ok(bytes.and_then(|bytes| Some(crate::encoding::decode(&bytes)?.into_owned())))
     }
 
     /// Returns where something stands, for people.
@@ -209,11 +212,6 @@ impl<'r> Router<'r> {
         let path = self.render.files.get(index(site.file));
         path.is_some_and(|path| self.writable.contains(path))
     }
-}
-
-/// Says whether a whole document starts at a byte, and no item of a list of objects.
-fn way_in_document(text: &str, at: u32) -> bool {
-    way_in(text, at).is_some_and(|(_, way)| way.is_empty())
 }
 
 impl Route<'_, '_> {
@@ -358,8 +356,14 @@ impl Route<'_, '_> {
             return Err(refuse::unplaceable(at).into());
         };
         let written = Written {
-            document: usize::try_from(self.object.origin.index).unwrap_or(usize::MAX),
-            way: written,
+            document: self.object.origin.position().document,
+            way: self
+                .object
+                .origin
+                .position()
+                .path_to(&written)
+                .steps()
+                .to_vec(),
             part: Part::Whole,
         };
         Ok((path, written))

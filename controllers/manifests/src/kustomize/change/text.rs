@@ -49,9 +49,9 @@ pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result
 /// Returns where an input stands.
 pub(super) fn place(edit: &Edit, content: &[u8]) -> Location {
     let line = match &edit.target.place {
-        FileLocation::Value(written) => std::str::from_utf8(content).ok().and_then(|text| {
+        FileLocation::Value(written) => crate::encoding::decode(content).and_then(|text| {
             let field = FieldPath::of_steps(written.way.clone());
-            FieldLines::read(text)
+            FieldLines::read(&text)
                 .ok()?
                 .line_of(written.document, &field)
         }),
@@ -101,7 +101,8 @@ type Problem = (Option<String>, String);
 
 /// Changes values of YAML.
 fn document(content: &[u8], mut edits: Vec<(&Written, &DesiredValue)>) -> Result<Vec<u8>, Problem> {
-    let text = std::str::from_utf8(content).map_err(|error| (None, error.to_string()))?;
+    let text = &*crate::encoding::decode(content)
+        .ok_or_else(|| (None, "the file is not text".to_owned()))?;
     let values = yaml::values(text).map_err(|error| (None, error.to_string()))?;
     // What lies deeper and further back comes first, so that positions hold.
     edits.sort_by(|(one, _), (other, _)| {

@@ -50,11 +50,11 @@ pub(crate) fn parse(path: &RepoPath, bytes: &[u8]) -> Kustomization {
         )],
         ..Kustomization::default()
     };
-    let Ok(text) = std::str::from_utf8(bytes) else {
+    let Some(text) = crate::encoding::decode(bytes) else {
         let message = "the file is not UTF-8".to_owned();
         return unreadable(None, message, "store the file as UTF-8");
     };
-    let composed = match yaml::compose(text) {
+    let composed = match yaml::compose(&text) {
         Ok(composed) => composed,
         Err(error) => {
             let message = format!("the file does not parse: {}", error.problem);
@@ -130,7 +130,10 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
             }
             name => match UNMODELLED.iter().find(|(known, ..)| *known == name) {
                 Some((_, shape, _)) if shape.is_absent(field.value) => {}
-                Some((key, _, instead)) => unmodelled(reader, &field, key, instead),
+                Some((key, _, instead)) => {
+                    unmodelled(reader, &field, key, instead);
+                    mentions(&field.value.to_value(), &mut kustomization.mentions);
+                }
                 None => reader.unknown(Feature::Unparseable, &field),
             },
         }
@@ -147,6 +150,19 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
     }
     generator::check_names(reader, &kustomization);
     kustomization
+}
+
+/// Collects the strings of a value that could be paths, also those of the form `key=path`.
+fn mentions(value: &serde_json::Value, found: &mut Vec<String>) {
+    use serde_json::Value;
+    match value {
+        Value::String(text) if !text.contains('\n') => {
+            found.extend(text.splitn(2, '=').map(str::to_owned));
+        }
+        Value::Array(items) => items.iter().for_each(|item| mentions(item, found)),
+        Value::Object(map) => map.values().for_each(|value| mentions(value, found)),
+        Value::String(_) | Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
 }
 
 /// Says whether a field keeps the file from being empty to kustomize: an empty list does, an empty text does not.

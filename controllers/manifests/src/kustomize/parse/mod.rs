@@ -62,6 +62,8 @@ pub struct Kustomization {
     pub config_maps: Vec<ConfigMapEntry>,
     /// `generatorOptions:`.
     pub generator_options: GeneratorOptions,
+    /// The strings in fields that are not modelled. Those that are paths may be read by the build.
+    pub mentions: Vec<String>,
     /// All that forbids to render it. What could not be read is left out above.
     pub issues: Vec<Issue>,
 }

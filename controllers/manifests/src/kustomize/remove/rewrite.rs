@@ -51,7 +51,9 @@ impl<'t> Rewrite<'t> {
     /// Returns what a file says, nothing where it is no text.
     pub(super) fn text(&self, path: &RepoPath) -> Result<String, ReadError> {
         Ok(match self.held(path)? {
-            Held::Bytes(bytes) => String::from_utf8(bytes.to_vec()).unwrap_or_default(),
+            Held::Bytes(bytes) => crate::encoding::decode(&bytes)
+                .unwrap_or_default()
+                .into_owned(),
             Held::Nothing | Held::Other => String::new(),
         })
     }

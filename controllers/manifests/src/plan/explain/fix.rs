@@ -108,6 +108,9 @@ impl<'a> Fixes<'a> {
         if case.refusal.scope == RefusalScope::Placement {
             return self.template(case, folder);
         }
+        if case.refusal.issue == Some(IssueKind::DuplicateIdentity) {
+            return self.omit_namespace(case, folder);
+        }
         match case.refusal.code {
             RefusalCode::RenderDoesNotMatchLive | RefusalCode::WriteBoundaryRefused => {
                 self.document(case)
@@ -121,6 +124,32 @@ impl<'a> Fixes<'a> {
             RefusalCode::EncryptionNotConfigured => Ok(self.encryption(case)),
             _ => Ok(None),
         }
+    }
+
+    /// Offers `serializeNamespace: false` for an object whose document has no namespace.
+    fn omit_namespace(
+        &mut self,
+        case: &Case<'_>,
+        folder: AcceptedFolder<'_>,
+    ) -> Result<Option<Fix>, ReadError> {
+        let DesiredChange::Upsert(object) = case.wish else {
+            return Ok(None);
+        };
+        let Some((_, true)) = folder.unresolved(case.id, &object.served().kind) else {
+            return Ok(None);
+        };
+        let mut policy = self.ground.policy.clone();
+        policy.serialize_namespace = Some(false);
+        // A trial has no keys, so it cannot tell for a sensitive object.
+        let helps = object.is_sensitive() || self.trial().policy_helps(&policy, &intent(case))?;
+        Ok(helps.then(|| {
+            let name = "spec.serializeNamespace";
+            setting(
+                format!("set {name} to false"),
+                name,
+                Some("false".to_owned()),
+            )
+        }))
     }
 
     /// Takes the first text of the document's file with which the object would land.
@@ -258,9 +287,7 @@ impl<'a> Fixes<'a> {
         match (kind, at.line) {
             (IssueKind::NonKrmYaml | IssueKind::InvalidYaml, _) => self.ignore(&at.path),
             (IssueKind::DuplicateIdentity, Some(line)) => self.remove(&at.path, line, issues),
-            (IssueKind::ImpureManagedFile, _) if at.field.is_none() => {
-                self.remove_empty(&at.path, issues)
-            }
+
             (IssueKind::IgnoreShadowsManaged, Some(line)) => {
                 let text = without_line(&self.text(&at.path)?.unwrap_or_default(), line);
                 let action = format!("take line {line} out of {}", at.path);
@@ -286,6 +313,9 @@ impl<'a> Fixes<'a> {
     }
 
     fn ignore(&mut self, path: &RepoPath) -> Result<Option<Fix>, ReadError> {
+        if self.ground.folder.may_hold_objects(path) {
+            return Ok(None);
+        }
         let folder = &self.ground.policy.folder;
         let (Some(below), Ok(rules)) = (folder.strip(path), folder.join(".gittargetignore")) else {
             return Ok(None);
@@ -309,7 +339,10 @@ impl<'a> Fixes<'a> {
         let Some(document) = documents.iter().find(|one| one.name_line == line) else {
             return Ok(None);
         };
-        if documents.len() == 1 {
+        if document.item.is_some() {
+            return Ok(None);
+        }
+        if documents.len() == 1 && !self.ground.folder.holds_unnamed(path) {
             let action = format!("remove {path}");
             return self.lifts(path, action, None, issues);
         }
@@ -319,24 +352,6 @@ impl<'a> Fixes<'a> {
         };
         let action = format!("take out the document in line {} of {path}", document.line);
         self.lifts(path, action, Some(text), issues)
-    }
-
-    /// Takes out the documents of a file that hold nothing. A file that holds something unknown is not shown.
-    fn remove_empty(&mut self, path: &RepoPath, issues: usize) -> Result<Option<Fix>, ReadError> {
-        let of_file = |document: &&Document| document.path == *path;
-        let known = self.ground.folder.documents().filter(of_file).count();
-        let text = self.text(path)?.unwrap_or_default();
-        let Ok(readings) = yaml::read(&text) else {
-            return Ok(None);
-        };
-        let empty = readings.iter().filter(|one| one.is_empty).count();
-        match yaml::without_empty(&text) {
-            Some(text) if known + empty == readings.len() => {
-                let action = format!("take the empty documents out of {path}");
-                self.lifts(path, action, Some(text), issues)
-            }
-            Some(_) | None => Ok(None),
-        }
     }
 }
 

@@ -188,8 +188,8 @@ fn explain_object(
         Some(document) => texts.open(&document.path)?,
         None => Default::default(),
     };
-    let held = document.and_then(|document| open.values.get(document.index));
-    let compared = match (document, held, wish) {
+    let held = document.map(|document| open.value(document));
+    let compared = match (document, held.as_deref(), wish) {
         (Some(document), Some(held), DesiredChange::Upsert(object)) if !object.is_sensitive() => {
             let live = comparable(document, held, object, &ground.policy.defaults);
             Some((held, live))
@@ -245,7 +245,7 @@ fn differences(case: &Case<'_>) -> Vec<Difference> {
         return Vec::new();
     };
     let told = |gap: Gap<'_>| Difference {
-        line: case.open.line_of(document.index, &gap.field),
+        line: case.open.line_of(document, &gap.field),
         field: Some(gap.field.to_string()),
         path: None,
         expected: ShownValue::of(gap.held),

@@ -18,6 +18,11 @@ pub(super) struct Candidate {
 /// takes out everything. Each is made when it is asked for.
 pub(super) fn candidates<'a>(case: &'a Case<'a>) -> impl Iterator<Item = Candidate> + 'a {
     let known = case.open.text.as_deref().zip(case.values);
+    // These rewrites replace whole YAML documents, so none applies to an item of a List.
+    let known = known.filter(|_| {
+        case.document
+            .is_some_and(|document| document.item.is_none())
+    });
     known.into_iter().flat_map(|(text, (held, live))| {
         let rewrite = Rewrite { case, live };
         once_with(move || rewrite.written_out(text, held))
@@ -78,7 +83,7 @@ impl Rewrite<'_> {
 
     /// Words the lines in which fields begin.
     fn lines(&self, fields: &[&FieldPath]) -> String {
-        let line = |field: &&FieldPath| self.case.open.line_of(self.index(), field);
+        let line = |field: &&FieldPath| self.case.open.line_of(self.case.document?, field);
         let mut lines: Vec<u32> = fields.iter().filter_map(line).collect();
         lines.sort_unstable();
         lines.dedup();

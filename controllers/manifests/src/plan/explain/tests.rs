@@ -290,13 +290,11 @@ fn e5_the_issues_of_a_folder_are_explained_one_by_one() {
     assert_eq!(
         actions,
         [
-            "take the empty documents out of live/impure.yaml",
             "take out the document in line 8 of live/pair.yaml",
             "add the line /values\\[1].yaml to live/.gittargetignore",
         ]
     );
-    assert_eq!(changed(&told(&files, &issues[0]).diff), ["----"]);
-    let duplicate = told(&files, &issues[1]);
+    let duplicate = told(&files, &issues[0]);
     assert_eq!(duplicate.supplier, "document live/pair.yaml:11");
     // All of them together make the folder writable.
     let mut fixed = files.clone();

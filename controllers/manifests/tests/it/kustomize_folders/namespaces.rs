@@ -149,9 +149,9 @@ fn ns_5_a_build_without_a_namespace_stands_for_the_only_one() {
     let outcome = bed.apply(&[crate::kustomize_folders::removal("a")]);
     assert!(matches!(decision(&outcome), Decision::Removed { .. }));
     assert_eq!(bed.text("apps/all.yaml"), bare("b", "x"));
-    // Unset, nobody knows which namespace is meant: the document is left alone, and the live object gets its own.
+    // Unset, nobody knows which namespace is meant: the document is left alone, and the live object is refused.
     let mut bed = folder("resources:\n- web.yaml\n- all.yaml\n");
     let outcome = bed.apply(&[bed.upsert(&web(2, "nginx:1.1"))]);
-    assert!(matches!(decision(&outcome), Decision::Created { .. }));
+    assert!(matches!(decision(&outcome), Decision::Refused(_)));
     assert_eq!(bed.text("apps/web.yaml"), WEB);
 }

@@ -358,14 +358,6 @@ fn texts() -> Vec<Row> {
     vec![
         refused(
             IssueKind::NonEditableDocument,
-            "a kustomization with an empty document behind it",
-        )
-        .given(web("---"))
-        .at(ROOT)
-        .field("resources")
-        .repaired(web("")),
-        refused(
-            IssueKind::NonEditableDocument,
             "an object of a build in another version than it was read in",
         )
         .live([WEB])

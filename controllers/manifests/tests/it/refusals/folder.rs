@@ -133,10 +133,10 @@ fn texts() -> Vec<Row> {
             .line("apiVersion")
             .field("metadata.name")
             .repaired(put("apps/nameless.yaml", OTHER)),
-        Row::folder(IssueKind::NonKrmYaml, "a list of objects in one document")
+        Row::folder(IssueKind::NonKrmYaml, "an encrypted list of objects")
             .given(put(
                 "apps/all.yaml",
-                "# exported\napiVersion: v1\nkind: List\nitems:\n- apiVersion: v1\n  kind: ConfigMap\n  metadata: {name: other, namespace: demo}\n",
+                "# exported\napiVersion: v1\nkind: List\nitems:\n- apiVersion: v1\n  kind: ConfigMap\n  metadata: {name: other, namespace: demo}\nsops: {mac: x}\n",
             ))
             .at("apps/all.yaml")
             .line("items:")
@@ -148,20 +148,6 @@ fn texts() -> Vec<Row> {
 fn documents() -> Vec<Row> {
     let third = OTHER.replace("other", "third");
     vec![
-        Row::folder(
-            IssueKind::ImpureManagedFile,
-            "an empty document beside others",
-        )
-        .given(put(
-            "apps/many.yaml",
-            format!("{OTHER}---\n# nothing here\n--- # empty\n{third}"),
-        ))
-        .at("apps/many.yaml")
-        .line("---")
-        .repaired(put(
-            "apps/many.yaml",
-            format!("{OTHER}---\n# nothing here\n{third}"),
-        )),
         Row::folder(
             IssueKind::ImpureManagedFile,
             "something else beside Kubernetes documents",

@@ -137,7 +137,7 @@ fn b051_a_key_that_stands_twice_in_a_build_is_refused_where_it_stands() {
 }
 
 #[test]
-fn b052_a_listed_file_with_a_list_of_objects_is_refused_and_one_of_a_base_is_read() {
+fn b052_a_list_of_objects_is_read_in_the_folder_and_in_a_base() {
     let list = format!(
         "apiVersion: v1\nkind: List\nitems:\n- {}",
         bare("a").replace('\n', "\n  ")
@@ -145,9 +145,7 @@ fn b052_a_listed_file_with_a_list_of_objects_is_refused_and_one_of_a_base_is_rea
     let mut bed = Bed::new()
         .with(ROOT, "namespace: demo\nresources: [all.yaml]\n")
         .with("apps/all.yaml", &list);
-    let issue = issue(&mut bed);
-    assert_eq!(issue.at.unwrap().path.as_str(), "apps/all.yaml");
-    assert!(issue.remedy.contains("each object"), "{}", issue.remedy);
+    assert_eq!(bed.mirror(&config_map("a", "x")), Vec::<String>::new());
     let mut bed = Bed::new()
         .with(ROOT, "namespace: demo\nresources: [../base]\n")
         .with("base/kustomization.yaml", "resources: [all.yaml]\n")
@@ -267,10 +265,6 @@ fn b062_a_file_that_a_template_puts_below_a_root_is_listed_with_it() {
         "{lines:?}"
     );
     assert_eq!(bed.text("apps/extra/conf.yaml"), bare("conf"));
-    // What cannot be listed is not written either.
-    bed.put(ROOT, &format!("{}---\n", bed.text(ROOT)));
-    let refusal = bed.refused(&config_map("more", "x"));
-    assert_eq!(refusal.at.unwrap().path.as_str(), ROOT);
 }
 
 #[test]

@@ -500,7 +500,7 @@ fn b051_a_key_that_stands_twice_is_named_with_both_its_lines() {
 }
 
 #[test]
-fn b052_an_exported_list_is_refused_with_advice_and_its_items_are_not_written_again() {
+fn b052_an_item_of_an_exported_list_is_edited_in_place() {
     let list = "\
 apiVersion: v1
 items:
@@ -515,13 +515,7 @@ items:
 kind: List
 ";
     let mut bed = Bed::new().with("apps/all.yaml", list);
-    let refusal = bed.refused(&config_map("conf", &[("a", "2")]));
-    assert_eq!(refusal.scope, RefusalScope::Folder);
-    assert_eq!(refusal.at.as_ref().unwrap().path.as_str(), "apps/all.yaml");
-    let outcome = bed.plan(&[], manifests::Mode::Inspect);
-    let [issue] = outcome.folder.issues() else {
-        panic!("{:?}", outcome.folder);
-    };
-    assert!(issue.remedy.contains("each object"), "{issue}");
+    let changed = bed.mirror(&config_map("conf", &[("a", "2")]));
+    assert_eq!(changed, ["-  data: {a: \"1\"}", "+  data: {a: \"2\"}"]);
     assert_eq!(bed.paths(), ["apps/all.yaml"]);
 }

@@ -170,7 +170,6 @@ fn cg_11_what_cannot_be_taken_out_stays_and_the_others_go() {
 configMapGenerator: [{name: one, literals: [a=1]}]
 generatorOptions: {disableNameSuffixHash: true}
 resources: [listed.yaml, below]
----
 == app/listed.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -180,16 +179,13 @@ configMapGenerator: [{name: two, literals: [a=1]}]
 generatorOptions: {disableNameSuffixHash: true}
 ",
     );
-    let removed = known.generated(&["ConfigMap one", "ConfigMap listed", "ConfigMap two"]);
+    let removed = known.generated(&["ConfigMap listed", "ConfigMap two"]);
     assert_eq!(names(&removed.files), ["app/below/kustomization.yaml"]);
     let told: Vec<_> = removed
         .refused
         .iter()
         .map(|(at, it)| format!("{at} {}", told(it)))
         .collect();
-    let expected = [
-        "0 app/kustomization.yaml non-editable-document",
-        "1 app/listed.yaml kustomize-render-refused",
-    ];
+    let expected = ["0 app/listed.yaml kustomize-render-refused"];
     assert_eq!(told, expected);
 }

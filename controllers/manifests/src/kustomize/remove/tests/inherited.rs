@@ -322,20 +322,14 @@ fn dp_4_a_folder_at_the_place_of_a_patch_stays() {
 }
 
 #[test]
-fn dp_1_a_kustomization_that_takes_no_edit_keeps_its_object() {
+fn dp_1_a_patch_is_listed_however_the_list_is_written() {
     let folder = |list: &str| {
         Known::of(&TWO.replace(
             "patches: # some\n- path: more.yaml # more\n",
             &format!("patches: {list}\n"),
         ))
     };
-    let removed = folder("[{path: more.yaml}]\n---").inherited(&["Deployment web"]);
-    assert_eq!(
-        told(&removed.refused[0].1),
-        "app/kustomization.yaml non-editable-document"
-    );
-    assert_eq!(removed.files, Changes::new());
-    for twin in ["[{path: more.yaml}]", "[]", ""] {
+    for twin in ["[{path: more.yaml}]\n---", "[{path: more.yaml}]", "[]", ""] {
         let known = folder(twin);
         known.without(&["Deployment web"], known.inherited(&["Deployment web"]));
     }

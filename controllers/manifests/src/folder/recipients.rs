@@ -1,0 +1,119 @@
+//! Encrypted files whose recipients differ from those that their creation rule, or else the target, names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
+use serde_json::Value;
+use sops::sops_config::config_paths;
+use sops::{Recipient, SopsConfig};
+
+use super::index::Folder;
+
+/// What names other recipients than a file has.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RecipientSource {
+    /// A creation rule of this `.sops.yaml`. The next write of the file follows it.
+    Rule(RepoPath),
+    /// The target, because no usable creation rule matches. A write keeps the recipients of the file.
+    Target,
+}
+
+/// The result of comparing recipients, kept so that only changed files are compared again.
+#[derive(Debug, Clone, Default)]
+pub(super) struct RecipientIndex {
+    /// The age recipients of each encrypted file.
+    files: BTreeMap<RepoPath, BTreeSet<String>>,
+    unchecked: BTreeSet<RepoPath>,
+    stale: BTreeMap<RepoPath, RecipientSource>,
+    /// The target's recipients at the last comparison.
+    target: BTreeSet<Recipient>,
+    /// The configurations in the root of the folder and above it at the last comparison.
+    configs: Vec<Option<FileEntry>>,
+}
+
+impl RecipientIndex {
+    pub(super) fn insert(&mut self, path: &RepoPath, recipients: BTreeSet<String>) {
+        self.files.insert(path.clone(), recipients);
+        self.unchecked.insert(path.clone());
+    }
+
+    pub(super) fn remove(&mut self, path: &RepoPath) {
+        self.files.remove(path);
+        self.unchecked.remove(path);
+        self.stale.remove(path);
+    }
+
+    /// Marks every file for comparison.
+    pub(super) fn invalidate(&mut self) {
+        self.unchecked = self.files.keys().cloned().collect();
+    }
+}
+
+/// Returns the age recipients in the `sops` block of a document.
+pub(super) fn recipients_of(document: &Value) -> impl Iterator<Item = String> {
+    let keys = document.pointer("/sops/age").and_then(Value::as_array);
+    let recipients = keys
+        .into_iter()
+        .flatten()
+        .filter_map(|key| key["recipient"].as_str());
+    recipients.map(str::to_owned)
+}
+
+/// Whether the recipients of a file are exactly the expected ones.
+pub(crate) fn same_recipients(file: &BTreeSet<String>, expected: &BTreeSet<Recipient>) -> bool {
+    file.len() == expected.len() && expected.iter().all(|one| file.contains(&one.to_string()))
+}
+
+impl Folder {
+    /// Returns the encrypted files whose recipients are not those of the matching creation rule or, without one, of the
+    /// target. `tree` is the one that the folder was last updated with.
+    ///
+    /// # Errors
+    /// Returns the content that could not be read.
+    pub fn stale_recipients(
+        &mut self,
+        tree: FileTree<'_>,
+        target: &BTreeSet<Recipient>,
+    ) -> Result<&BTreeMap<RepoPath, RecipientSource>, ReadError> {
+        let index = &mut self.recipients;
+        let above = self.path.join("file").map(|file| config_paths(&file));
+        let above = above.unwrap_or_default();
+        let configs: Vec<_> = above.iter().map(|at| tree.files.get(at).cloned()).collect();
+        if index.target != *target || index.configs != configs {
+            (index.target, index.configs) = (target.clone(), configs);
+            index.invalidate();
+        }
+        let mut read: BTreeMap<RepoPath, Option<SopsConfig>> = BTreeMap::new();
+        while let Some(path) = index.unchecked.first().cloned() {
+            let mut rule = None;
+            let mut nearest = config_paths(&path).into_iter();
+            if let Some(at) = nearest.find(|at| tree.files.get(at).is_some()) {
+                if !read.contains_key(&at) {
+                    read.insert(at.clone(), read_config(tree, &at)?);
+                }
+                let config = read[&at].as_ref();
+                let named = config.and_then(|config| config.rule_recipients(&path, target).ok()?);
+                rule = named.map(|named| (RecipientSource::Rule(at), named));
+            }
+            let (source, expected) =
+                rule.unwrap_or_else(|| (RecipientSource::Target, target.clone()));
+            index.unchecked.remove(&path);
+            if same_recipients(&index.files[&path], &expected) {
+                index.stale.remove(&path);
+            } else {
+                index.stale.insert(path, source);
+            }
+        }
+        Ok(&index.stale)
+    }
+}
+
+fn read_config(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<SopsConfig>, ReadError> {
+    let Some(FileEntry::Regular { content, .. }) = tree.files.get(path) else {
+        return Ok(None);
+    };
+    let Content::Bytes(bytes) = tree.contents.read(content)? else {
+        return Ok(None);
+    };
+    Ok(crate::encoding::decode(&bytes).and_then(|text| SopsConfig::read(path, &text).ok()))
+}

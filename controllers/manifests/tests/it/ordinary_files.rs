@@ -1,0 +1,360 @@
+//! Files that kubectl or kustomize accepts give the same result as clean ones, and no object is written twice.
+
+use manifests::plan::Change;
+use manifests::{Intent, Mode};
+use model::IssueKind;
+use serde_json::Value;
+use sops::NewIdentity;
+
+use crate::support::{Bed, id, line_of, path_of};
+
+const ROOT: &str = "apps/kustomization.yaml";
+const FILE: &str = "apps/app.yaml";
+const HOOK: &str =
+    "apiVersion: batch/v1\nkind: Job\nmetadata:\n  generateName: migrate-\n  namespace: demo\n";
+const SECRET: &str = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: login\n  namespace: demo\ntype: Opaque\ndata:\n  password: c3dvcmRmaXNo\n";
+const JSON: &str = "{\n\t\"apiVersion\": \"v1\",\n\t\"kind\": \"ConfigMap\",\n\t\"metadata\": {\"name\": \"app\", \"namespace\": \"demo\"},\n\t\"data\": {\n\t\t\"level\": \"info\"\n\t}\n}\n";
+
+fn map(name: &str, level: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n  namespace: demo\ndata:\n  level: {level}\n"
+    )
+}
+
+fn list(items: &[&str]) -> String {
+    let items = items
+        .iter()
+        .map(|item| format!("- {}\n", item.trim_end().replace('\n', "\n  ")));
+    format!(
+        "apiVersion: v1\nkind: List\nitems:\n{}",
+        items.collect::<String>()
+    )
+}
+
+fn remove(name: &str) -> Intent {
+    Intent::Remove {
+        id: id("", "configmaps", name),
+    }
+}
+
+/// The same file in a plain folder and in a kustomization.
+fn folders(path: &str, bytes: &[u8]) -> [Bed; 2] {
+    let mut plain = Bed::new();
+    plain.files.put(&path_of(path), bytes);
+    let root = format!("resources:\n- {}\n", path.trim_start_matches("apps/"));
+    [plain.clone(), plain.with(ROOT, &root)]
+}
+
+fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    format!("\u{feff}{text}")
+        .encode_utf16()
+        .flat_map(unit)
+        .collect()
+}
+
+#[test]
+fn unusual_framing_gets_the_same_one_line_edit() {
+    let (app, other) = (map("app", "info"), map("other", "quiet"));
+    for (path, text) in [
+        (FILE, format!("{app}---\n")),
+        (
+            FILE,
+            format!("---\n# gone\n---\n{other}---\n---\n{app}---\n# end\n"),
+        ),
+        (FILE, format!("{other}---\nnull\n---\n{app}")),
+        (FILE, format!("\u{feff}{other}---\n\u{feff}{app}")),
+        (
+            FILE,
+            format!("{app}--- # next\n\u{feff}{other}").replace('\n', "\r\n"),
+        ),
+        (FILE, format!("\u{feff}\u{feff}{app}")),
+        (FILE, list(&[&other, &app])),
+        (FILE, format!("{other}---\n{}", list(&[&app]))),
+        ("apps/app.json", JSON.to_owned()),
+    ] {
+        for mut bed in folders(path, text.as_bytes()) {
+            assert_eq!(bed.mirror(&app), [""; 0], "{text}");
+            bed.mirror(&map("app", "debug"));
+            assert_eq!(bed.text(path), text.replace("info", "debug"));
+        }
+    }
+}
+
+#[test]
+fn utf16_is_edited_and_stays_utf16() {
+    for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+        let text = |level| utf16(&map("app", level).replace('\n', "\r\n"), unit);
+        for mut bed in folders(FILE, &text("info")) {
+            let before = bed.clone();
+            let outcome = bed.apply(&[bed.upsert(&map("app", "d\u{e9}bug"))]);
+            assert_eq!(
+                bed.files.bytes(&path_of(FILE)).unwrap()[..],
+                text("d\u{e9}bug")[..]
+            );
+            let diff = outcome.diff(before.files.tree()).unwrap();
+            assert!(diff.contains("+  level: d\u{e9}bug"), "{diff}");
+        }
+    }
+}
+
+#[test]
+fn an_unusual_kustomization_lists_a_new_file() {
+    let root = "resources:\n- app.yaml\n---\n";
+    let mut bed = Bed::new().with(FILE, &map("app", "info"));
+    bed.files.put(&path_of(ROOT), utf16(root, u16::to_le_bytes));
+    bed.apply(&[bed.upsert(&map("new", "info"))]);
+    let after = utf16(&root.replace("---", "- new.yaml\n---"), u16::to_le_bytes);
+    assert_eq!(bed.files.bytes(&path_of(ROOT)).unwrap()[..], after[..]);
+}
+
+#[test]
+fn a_file_with_empty_documents_takes_new_documents_and_goes_with_its_last() {
+    let (app, new) = (map("app", "info"), map("new", "info"));
+    let shared = || Bed::new().placed([("v1/configmaps", "app.yaml")]);
+    for (end, separator) in [("---\n", ""), ("---\n# gone\n", "---\n")] {
+        let mut bed = shared().with(FILE, &format!("{app}{end}"));
+        bed.mirror(&new);
+        assert_eq!(bed.text(FILE), format!("{app}{end}{separator}{new}"));
+        bed.apply(&[remove("app"), remove("new")]);
+        assert_eq!(bed.paths(), [""; 0]);
+    }
+}
+
+#[test]
+fn items_of_a_list_are_edited_and_removed_in_one_batch() {
+    let [a, b, c] = ["a", "b", "c"].map(|name| map(name, "info"));
+    for mut bed in folders(FILE, list(&[&a, &b, &c]).as_bytes()) {
+        let edited = map("c", "debug");
+        bed.apply(&[remove("a"), bed.upsert(&edited)]);
+        assert_eq!(bed.text(FILE), list(&[&b, &edited]));
+        bed.apply(&[remove("b"), remove("c")]);
+        assert_eq!(bed.find(FILE), None);
+    }
+}
+
+#[test]
+fn items_of_a_typed_list_keep_inheriting_their_type() {
+    let text = "apiVersion: v1\nkind: ConfigMapList\nitems:\n- metadata: {name: app, namespace: demo}\n  data: {level: info}\n";
+    let mut bed = Bed::new().with(FILE, text);
+    bed.mirror(&map("app", "debug"));
+    assert_eq!(bed.text(FILE), text.replace("info", "debug"));
+}
+
+#[test]
+fn a_duplicate_in_a_list_is_reported_at_its_own_line() {
+    let text = list(&[&map("other", "a"), &map("app", "a")]);
+    let mut bed = Bed::new()
+        .with("apps/a.yaml", &map("app", "a"))
+        .with(FILE, &text);
+    let outcome = bed.plan(&[], Mode::Explain);
+    let at = outcome.folder.issues()[0].at.clone().unwrap();
+    assert_eq!(at.line, Some(line_of(&text, "name: app")));
+}
+
+#[test]
+fn a_plain_secret_leaves_its_list_for_an_encrypted_file() {
+    let app = map("app", "info");
+    let bed = Bed::new().encrypted_for(&NewIdentity::generate());
+    let mut bed = bed.with(FILE, &list(&[SECRET, &app]));
+    bed.mirror(SECRET);
+    assert_eq!(bed.text(FILE), list(&[&app]));
+    assert!(
+        bed.text("apps/demo/secrets/login.sops.yaml")
+            .contains("password: ENC[")
+    );
+}
+
+#[test]
+fn a_hook_with_generate_name_outlives_the_documents_beside_it() {
+    let mut bed = Bed::new()
+        .with("apps/hook.yaml", HOOK)
+        .with(FILE, &format!("{HOOK}---\n{}", map("app", "info")));
+    assert_eq!(
+        bed.mirror(&map("app", "debug")),
+        ["-  level: info", "+  level: debug"]
+    );
+    bed.apply(&[remove("app")]);
+    assert_eq!([bed.text(FILE), bed.text("apps/hook.yaml")], [HOOK; 2]);
+}
+
+#[test]
+fn json_stays_json_whatever_is_written_into_it() {
+    let live = "apiVersion: example.org/v1\nkind: Widget\nmetadata: {name: w, namespace: demo, labels: {a: b}}\nspec: {size: big, list: [1, {a: x}, y], text: \"\\e\\0\\n\", empty: {k: v}}\n";
+    let text = r#"{"apiVersion": "example.org/v1", "kind": "Widget", "metadata": {"name": "w", "namespace": "demo"}, "spec": {"size": 1, "list": [1], "empty": {}}}"#;
+    for mut bed in folders("apps/w.json", text.as_bytes()) {
+        bed.mirror(live);
+        let written: Value = serde_json::from_str(bed.text("apps/w.json")).unwrap();
+        assert_eq!(written, manifests::yaml::values(live).unwrap()[0]);
+    }
+}
+
+#[test]
+fn json_streams_and_escapes_are_read_and_other_json_is_left_alone() {
+    let other = JSON
+        .replace("app", "other")
+        .replace("info", r"\/ \ud83d\ude00");
+    let mut bed = Bed::new()
+        .with("apps/all.json", &format!("{other}{JSON}"))
+        .with(
+            "apps/dashboard.json",
+            r#"{"kind": "panel", "metadata": {}}"#,
+        )
+        .with("apps/broken.json", "{kind: [metadata");
+    assert_eq!(bed.mirror(&map("other", "/ \u{1f600}")), [""; 0]);
+    bed.apply(&[remove("other"), bed.upsert(&map("app", "debug"))]);
+    assert_eq!(bed.text("apps/all.json"), JSON.replace("info", "debug"));
+}
+
+#[test]
+fn aliases_of_a_long_string_are_refused_by_name() {
+    let aliases: String = (0..20_000).map(|at| format!("  k{at}: *t\n")).collect();
+    let text = format!(
+        "{}  t: &t {}\n{aliases}",
+        map("big", "a"),
+        "x".repeat(200_000)
+    );
+    for mut bed in folders(FILE, text.as_bytes()) {
+        let refusal = bed.refused(&map("app", "debug"));
+        assert!(refusal.message.contains("aliases expand"), "{refusal}");
+        assert_eq!(refusal.at.unwrap().path.as_str(), FILE);
+    }
+}
+
+#[test]
+fn a_document_without_a_namespace_gets_no_twin() {
+    let bare = map("app", "info").replace("  namespace: demo\n", "");
+    let overlay = Bed::new()
+        .with("base/app.yaml", &bare)
+        .with("base/kustomization.yaml", "resources: [app.yaml]\n")
+        .with(ROOT, "resources: [../base]\n");
+    assert_eq!(
+        overlay
+            .clone()
+            .refused(&map("app", "info"))
+            .at
+            .unwrap()
+            .path
+            .as_str(),
+        "base/app.yaml"
+    );
+    for mut bed in folders(FILE, bare.as_bytes()) {
+        let refusal = bed.refused(&map("app", "debug"));
+        assert!(
+            refusal.remedy.contains("serializeNamespace: false"),
+            "{refusal}"
+        );
+        assert_eq!(refusal.at.unwrap().path.as_str(), FILE);
+        let outcome = bed.plan(&[bed.upsert(&map("app", "debug"))], Mode::Explain);
+        let fix = outcome
+            .explanations
+            .objects
+            .into_values()
+            .next()
+            .unwrap()
+            .fix;
+        assert!(
+            matches!(fix.unwrap().change, Change::Setting { name, .. } if name == "spec.serializeNamespace")
+        );
+        assert!(!bed.clone().mirror(&map("other", "debug")).is_empty());
+        bed.policy.serialize_namespace = Some(false);
+        assert_eq!(
+            bed.mirror(&map("app", "debug")),
+            ["-  level: info", "+  level: debug"]
+        );
+    }
+    let mut bed = Bed::new().with(FILE, &map("app", "info").replace("demo", "${NAMESPACE}"));
+    assert!(
+        bed.refused(&map("app", "info"))
+            .message
+            .contains("placeholder")
+    );
+}
+
+#[test]
+fn no_fix_ignores_a_file_that_may_hold_objects() {
+    let app = map("app", "info");
+    for (path, text, is_offered) in [
+        (FILE, format!("{app}  broken: [\n"), false),
+        (FILE, app.replace("apiVersion: v1\n", ""), false),
+        (FILE, list(&[&list(&[&app])]), false),
+        ("apps/app.sops.yaml", app.clone(), false),
+        ("apps/values.yaml", "replicas: 2\n".to_owned(), true),
+        ("apps/values.yaml", "replicas: [\n".to_owned(), true),
+    ] {
+        let outcome = Bed::new().with(path, &text).plan(&[], Mode::Explain);
+        let remedy = &outcome.folder.issues()[0].remedy;
+        assert_eq!(remedy.contains(".gittargetignore"), is_offered, "{text}");
+        assert_eq!(
+            outcome.explanations.issues[0].fix.is_some(),
+            is_offered,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_new_secret_enters_a_kustomization_leaves_it_and_comes_back() {
+    for settings in ["", "namespace: demo\n"] {
+        let root = format!("{settings}resources:\n  - app.yaml\n");
+        let bed = Bed::new().encrypted_for(&NewIdentity::generate());
+        let mut bed = bed.with(ROOT, &root).with(FILE, &map("app", "info"));
+        for _ in 0..2 {
+            bed.mirror(SECRET);
+            assert_eq!(bed.text(ROOT), format!("{root}  - login.sops.yaml\n"));
+            assert!(bed.text("apps/login.sops.yaml").contains("password: ENC["));
+            bed.apply(&[Intent::Remove {
+                id: id("", "secrets", "login"),
+            }]);
+            assert_eq!(bed.text(ROOT), root);
+        }
+    }
+}
+
+#[test]
+fn a_new_secret_that_the_kustomization_would_change_is_refused() {
+    let labelled = SECRET.replace("  name:", "  labels: {team: a}\n  name:");
+    for settings in ["namespace: elsewhere", "commonLabels: {team: b}"] {
+        let bed = Bed::new().encrypted_for(&NewIdentity::generate());
+        let refusal = bed
+            .with(ROOT, &format!("{settings}\nresources: []\n"))
+            .refused(&labelled);
+        assert_eq!(
+            refusal.issue,
+            Some(IssueKind::KustomizeRenderRefused),
+            "{refusal}"
+        );
+    }
+}
+
+#[test]
+fn a_shared_base_is_protected_whatever_its_readers_use() {
+    let base = || {
+        Bed::new()
+            .with(ROOT, "resources: [app.yaml]\n")
+            .with(FILE, &map("app", "info"))
+    };
+    let component =
+        "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nresources: [../apps]\n";
+    for reader in [
+        "resources: [../apps]\nnamePrefix: x-\n",
+        "resources: [../apps, https://example.org/more.yaml]\n",
+        "components: [../component]\n",
+        "secretGenerator: [{name: s, files: [key=../apps/app.yaml]}]\n",
+    ] {
+        let mut bed = base().with("live/kustomization.yaml", reader);
+        if reader.contains("component") {
+            bed.put("component/kustomization.yaml", component);
+        }
+        // An overlay and its base are one build. A generator that reads the file is a second one already.
+        if !reader.contains("secretGenerator") {
+            assert_eq!(
+                bed.clone().mirror(&map("app", "debug")).len(),
+                2,
+                "{reader}"
+            );
+        }
+        bed.put("test/kustomization.yaml", reader);
+        let refusal = bed.refused(&map("app", "debug"));
+        assert_eq!(refusal.issue, Some(IssueKind::WriteFanIn), "{reader}");
+    }
+}
