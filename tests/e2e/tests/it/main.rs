@@ -40,6 +40,7 @@ mod record;
 mod recovery;
 mod rivals;
 mod soak;
+mod sources;
 mod ssh;
 mod stored_formats;
 mod suite_image;

@@ -70,6 +70,9 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "fleet", about: "writes to fifty branches for a minute", steps: &[
         Tests("e2e", "fleet::", &[("FLEET_SECONDS", "60")]),
     ] },
+    Suite { name: "sources", about: "a remote source cluster that fails and returns, and types that vanish", steps: &[
+        Tests("e2e", "suite_sources::", &[]),
+    ] },
     Suite { name: "soak", about: "ten minutes of steady use without growth", steps: &[
         Tests("e2e", "soak::", &[("SOAK_SECONDS", "600"), ("SOAK_SEED", NEW_SEED)]),
     ] },

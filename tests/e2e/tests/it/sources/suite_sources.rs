@@ -1,0 +1,266 @@
+//! Cases that wait for the operator's real intervals.
+
+use e2e::current::Scrape;
+use e2e::stage::{GIT_PASSWORD, GIT_USER, REPOSITORY, Setting, Stage, TEAM};
+use serde_json::{Value, json};
+use testkit::{ControlPlane, Person, wait};
+
+use super::{
+    WIDGET, apply, config, define_widgets, expect_file, files_with, run, watch, write_widget,
+};
+
+fn secret(name: &str, data: Value) -> Value {
+    json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": "platform"}, "stringData": data})
+}
+
+/// Gives a new user read access to the remote cluster and stores that user's kubeconfig for the KubeProvider.
+fn connect_as(stage: &Stage, remote: &ControlPlane, user: &str) {
+    let bind = format!("create rolebinding {user} -n team-a --role=reader --user={user}");
+    run(&remote.as_admin().unwrap(), &bind);
+    let kubeconfig = remote.person(&Person::named(user)).unwrap().text().unwrap();
+    apply(
+        &stage.admin,
+        &secret("production-auth", json!({"value": kubeconfig})),
+    );
+}
+
+#[test]
+#[ignore = "suite sources"]
+fn a_tenant_mirrors_its_namespace_of_a_remote_cluster_that_fails_and_returns() {
+    let remote = ControlPlane::start().unwrap();
+    let production = remote.as_admin().unwrap();
+    run(&production, "create namespace team-a");
+    run(
+        &production,
+        "create role reader -n team-a --verb=get,list,watch --resource=configmaps",
+    );
+    // The operator's own cluster is mirrored too, to show that the outage leaves it alone.
+    let stage = Stage::start(Setting::default()).unwrap();
+    let create =
+        |kind: &str, name: &str, spec: Value| apply(&stage.admin, &config(kind, name, spec));
+    let expect = |namespace: &str, object: &str, kind: &str, status: &str, reason: &str| {
+        let found = stage
+            .conditions(namespace, object)
+            .wait_for(kind, [status, reason, ""]);
+        found.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("apps")));
+    };
+    let mirrored = |name: &str| {
+        let command = ["create", "configmap", name, "-n", TEAM];
+        production.run(&command).unwrap();
+        let path = format!("apps/team-a/configmaps/{name}.yaml");
+        let found = wait::until_ok(&path, wait::GENEROUS, || {
+            stage.repository.file("teams/team-a/live", &path)
+        });
+        found.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("apps")));
+    };
+    run(&stage.admin, "create namespace platform");
+    run(&stage.admin, "create namespace team-b");
+    run(
+        &stage.admin,
+        "label namespace team-a team-b platform.example.com/tenant=true",
+    );
+    apply(
+        &stage.admin,
+        &secret(
+            "repository-auth",
+            json!({"username": GIT_USER, "password": GIT_PASSWORD}),
+        ),
+    );
+    connect_as(&stage, &remote, "first");
+    let tenants = json!({"from": "Selector", "selector": {"matchLabels": {"platform.example.com/tenant": "true"}}});
+    create(
+        "GitProvider",
+        "platform/shared-repo",
+        json!({
+            "url": stage.git.url(REPOSITORY), "secretRef": {"name": "repository-auth"},
+            "allowedGitBranches": [{"consumerNamespaces": tenants, "branchPatterns": ["teams/{consumer.namespace}/*"]}],
+        }),
+    );
+    create(
+        "KubeProvider",
+        "platform/production",
+        json!({
+            "secretRef": {"name": "production-auth"}, "client": {"qps": 5, "burst": 2},
+            "allowedGitTargets": [{"consumerNamespaces": tenants, "sourceNamespaces": ["{consumer.namespace}"]}],
+        }),
+    );
+    let branch = |name: &str, branch: &str, writers: &[&str]| {
+        create(
+            "GitBranch",
+            name,
+            json!({
+                "gitProviderRef": {"name": "shared-repo", "namespace": "platform"}, "branch": branch,
+                "allowedGitTargets": [{"consumerNamespaces": {"from": "Same"}}, {"consumerNamespaces": {"from": "Names", "names": writers}}],
+            }),
+        );
+    };
+    let target = |name: &str, path: &str| {
+        create(
+            "GitTarget",
+            name,
+            json!({
+                "gitBranchRef": {"name": "live", "namespace": TEAM}, "path": path,
+                "kubeProviderRef": {"name": "production", "namespace": "platform"},
+                "commit": {"window": {"idleTimeout": "0s"}},
+            }),
+        );
+    };
+    let rule = |name: &str, namespace: &str| {
+        let items = json!([{"resources": ["configmaps"], "sourceNamespace": namespace}]);
+        create(
+            "WatchRule",
+            name,
+            json!({"gitTargetRef": {"name": "apps"}, "rules": items}),
+        );
+    };
+    branch("team-a/live", "teams/team-a/live", &["platform"]);
+    branch("team-a/wants-main", "main", &["platform"]);
+    branch("team-a/wants-b", "teams/team-b/live", &["platform"]);
+    target("team-a/apps", "apps");
+    target("team-b/apps", "apps-b");
+    target("platform/apps", "apps-platform");
+    rule("team-a/own", TEAM);
+    rule("team-a/system", "kube-system");
+    expect(TEAM, "gitbranch/live", "Ready", "True", "Succeeded");
+    expect(
+        TEAM,
+        "gitbranch/wants-main",
+        "Ready",
+        "False",
+        "BranchNotAllowed",
+    );
+    expect(
+        TEAM,
+        "gitbranch/wants-b",
+        "Ready",
+        "False",
+        "BranchNotAllowed",
+    );
+    expect(TEAM, "gittarget/apps", "Ready", "True", "Succeeded");
+    expect(TEAM, "watchrule/own", "Ready", "True", "Succeeded");
+    expect(
+        TEAM,
+        "watchrule/system",
+        "Ready",
+        "False",
+        "SourceNamespaceNotAllowed",
+    );
+    expect(
+        "platform",
+        "gittarget/apps",
+        "Ready",
+        "False",
+        "NamespaceNotAuthorized",
+    );
+    expect(
+        "team-b",
+        "gittarget/apps",
+        "Ready",
+        "False",
+        "NamespaceNotAuthorized",
+    );
+    branch("team-a/live", "teams/team-a/live", &["platform", "team-b"]);
+    expect("team-b", "gittarget/apps", "Validated", "True", "Succeeded");
+    mirrored("before");
+
+    remote.stop_api_server();
+    let reachable = stage.conditions(TEAM, "gittarget/apps");
+    reachable
+        .wait("SourceClusterReachable", |found| found.status == "False")
+        .unwrap();
+    reachable
+        .wait("Ready", |found| found.status == "False")
+        .unwrap();
+    wait::until("a warning in the log", wait::GENEROUS, || {
+        stage
+            .operator()
+            .ok()?
+            .log()
+            .contains("watch keeps failing")
+            .then_some(())
+    })
+    .unwrap();
+    run(&stage.admin, "create configmap local-only -n team-a");
+    expect_file(&stage, "team-a/configmaps/local-only.yaml", |_| true);
+    expect(TEAM, "gittarget/demo", "Ready", "True", "Succeeded");
+    remote.restart_api_server().unwrap();
+    mirrored("after");
+    expect(TEAM, "gittarget/apps", "Ready", "True", "Succeeded");
+
+    let replays = || {
+        let scrape = Scrape::of(stage.metrics_port).unwrap();
+        scrape.sum(
+            "watch_replay_duration_seconds_count",
+            &["gittarget_name=\"apps\""],
+        )
+    };
+    let before_rotation = replays();
+    connect_as(&stage, &remote, "second");
+    run(&production, "delete rolebinding first -n team-a");
+    wait::until(
+        "a watch with the rotated kubeconfig",
+        wait::GENEROUS,
+        || (replays() > before_rotation).then_some(()),
+    )
+    .unwrap();
+    mirrored("rotated");
+    let files = stage.repository.files("teams/team-a/live").unwrap();
+    assert!(
+        files.iter().any(|file| file.ends_with("before.yaml")),
+        "{files:?}"
+    );
+    assert!(
+        !files.contains(&"apps/team-a/configmaps/local-only.yaml".to_owned()),
+        "{files:?}"
+    );
+
+    let known_types = || {
+        Scrape::of(stage.metrics_port)
+            .unwrap()
+            .sum("api_catalog_resources", &["platform/production"])
+    };
+    assert!(known_types() > 0.0);
+    run(&stage.admin, "delete gittarget apps -n team-a");
+    run(&stage.admin, "delete gittarget apps -n team-b");
+    wait::until("the unused source to be released", wait::GENEROUS, || {
+        (known_types() == 0.0).then_some(())
+    })
+    .unwrap();
+}
+
+#[test]
+#[ignore = "suite sources"]
+fn a_type_that_vanishes_removes_nothing_and_a_deleted_crd_follows_the_prune_mode() {
+    let stage = Stage::start(Setting {
+        prune: "Always".to_owned(),
+        ..Setting::default()
+    })
+    .unwrap();
+    let flush = |name: &str| {
+        run(&stage.admin, &format!("create configmap {name} -n team-a"));
+        expect_file(&stage, &format!("team-a/configmaps/{name}.yaml"), |_| true);
+    };
+    define_widgets(&stage, &[("v1", true)]);
+    watch(
+        &stage,
+        json!([{"resources": ["configmaps"]}, {"apiGroups": ["example.com"], "resources": ["*"]}]),
+    );
+    write_widget(&stage, "v1", "w", "small");
+
+    define_widgets(&stage, &[("v1", false)]);
+    let rule = stage.conditions(TEAM, "watchrule/configmaps");
+    rule.wait_for("Ready", ["False", "UnresolvedResources", "example.com"])
+        .unwrap();
+    flush("vanished");
+    assert_eq!(files_with(&stage, "widgets"), [WIDGET]);
+
+    run(
+        &stage.admin,
+        r#"patch gittarget demo -n team-a --type=merge -p {"spec":{"prune":{"mode":"Never"}}}"#,
+    );
+    define_widgets(&stage, &[("v1", true)]);
+    write_widget(&stage, "v1", "w", "large");
+    run(&stage.admin, "delete crd widgets.example.com");
+    flush("deleted");
+    assert_eq!(files_with(&stage, "widgets"), [WIDGET]);
+}
