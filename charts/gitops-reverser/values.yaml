@@ -17,7 +17,13 @@ image:
 
 imagePullSecrets: []
 
-# -- Recreate, because two Pods must not write the same branches at the same time.
+leaderElection:
+  # -- Needed with one replica too: an evicted Pod may still be pushing when its successor starts.
+  enabled: true
+  # -- How long a successor waits for a Pod that vanished without releasing the Lease.
+  leaseDuration: 15s
+
+# -- Recreate, because only one Pod works at a time and a data volume has one writer.
 deploymentStrategy:
   type: Recreate
 

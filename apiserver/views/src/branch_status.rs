@@ -443,5 +443,6 @@ fn reason(fault: PublicationErrorKind) -> &'static str {
         PublicationErrorKind::Contended => "Contended",
         PublicationErrorKind::Store => "Store",
         PublicationErrorKind::Signing => "Signing",
+        PublicationErrorKind::NotLeader => "NotLeader",
     }
 }

@@ -33,6 +33,9 @@
 - --metrics-insecure={{ not .Values.servers.metrics.tls.enabled }}
 - --enable-http2={{ .Values.servers.enableHTTP2 }}
 - --replica-count={{ .Values.replicaCount }}
+- --leader-elect={{ .Values.leaderElection.enabled }}
+- --leader-elect-resource-name={{ include "gitops-reverser.fullname" . }}
+- --leader-elect-lease-duration={{ .Values.leaderElection.leaseDuration }}
 - --commit-request-ttl={{ $manager.commitRequestTTL }}
 - --author-attribution={{ $attribution.enabled }}
 - --author-attribution-transport={{ $attribution.transport }}

@@ -162,6 +162,8 @@ pub enum PublicationErrorKind {
     Store,
     /// Commits are to be signed, and the key cannot be used.
     Signing,
+    /// The process cannot be sure that it still holds the leader election Lease.
+    NotLeader,
 }
 
 /// Whether changes are taken in.

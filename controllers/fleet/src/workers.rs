@@ -31,6 +31,7 @@ const MAX_SESSIONS_PER_HOST: usize = 16;
 pub(crate) struct Lookups {
     pub(crate) catalogs: CatalogsByTarget,
     pub(crate) keys: Keys,
+    pub(crate) fence: Option<Arc<dyn branch::cycle::Fence>>,
     pub(crate) host_limiter: Arc<HostLimiter>,
 }
 
@@ -39,6 +40,7 @@ impl Default for Lookups {
         Self {
             catalogs: CatalogsByTarget::default(),
             keys: Keys::default(),
+            fence: None,
             host_limiter: Arc::new(HostLimiter::new(
                 MAX_SESSIONS_PER_HOST,
                 branch::host_limiter::LONGEST,
@@ -152,13 +154,17 @@ fn git_context(
     calls: &CancellationToken,
 ) -> Result<GitContext, String> {
     let remote = (order.remote)(calls.clone())?;
-    Ok(GitContext::new(
+    let mut context = GitContext::new(
         order.identity.clone(),
         remote,
         Arc::new(lookups.catalogs.clone()),
         Arc::new(lookups.keys.on(&order.identity.key)),
         store,
-    ))
+    );
+    if let Some(fence) = &lookups.fence {
+        context.use_fence(Arc::clone(fence));
+    }
+    Ok(context)
 }
 
 fn git_context_or_log(

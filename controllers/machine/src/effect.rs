@@ -91,6 +91,15 @@ pub enum Occurrence {
         /// How many objects it changed.
         count: usize,
     },
+    /// A pushed commit replaced changes of somebody else's commit that the cluster was not seen to have.
+    Overwritten {
+        /// The target whose folder it changed.
+        target: TargetKey,
+        /// Our commit.
+        commit: CommitId,
+        /// The commit whose changes it replaced.
+        overwritten: crate::state::OverwrittenCommit,
+    },
     /// A change was not written.
     Refused {
         /// The target whose folder it was for.

@@ -125,7 +125,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         collections: target.collections.clone(),
         retention: target.retention(),
         last_commit: target.last_commit.clone(),
-        pending_objects: in_window + closed + decided + recovered,
+        pending_objects: in_window + closed + decided + recovered + state.deferred_removals(key),
         resync_needed: target.resync_needed(),
     }
 }

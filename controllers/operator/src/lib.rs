@@ -9,6 +9,7 @@ pub mod build_info;
 pub mod docs;
 pub mod environment;
 pub mod flags;
+mod leader_election;
 pub mod logging;
 pub mod metrics;
 pub mod process;

@@ -15,6 +15,7 @@ pub use self::attribution::AttributionSettings;
 use crate::environment::Environment;
 use crate::flags::api::{ApiFlags, Registration};
 use crate::flags::git::GitFlags;
+use crate::flags::leader_election::LeaderElectionFlags;
 use crate::flags::servers::ServerFlags;
 use crate::flags::source::SourceFlags;
 use crate::flags::value::{Listen, ServiceReference};
@@ -44,6 +45,8 @@ pub struct Settings {
     pub servers: ServerSettings,
     /// How long a finished CommitRequest is kept.
     pub commit_request_ttl: Duration,
+    /// The Lease that chooses the working process; `None` works without one.
+    pub lease: Option<LeaseSettings>,
     /// What was asked for and does not exist yet.
     pub not_built: Vec<NotBuilt>,
 }
@@ -55,6 +58,15 @@ pub struct IdentitySettings {
     pub namespace: Namespace,
     /// The name under which events are reported.
     pub pod_name: String,
+}
+
+/// The Lease for leader election.
+#[derive(Debug, Clone)]
+pub struct LeaseSettings {
+    /// Its name in the operator's namespace.
+    pub name: ObjectName,
+    /// How long it lasts without a renewal.
+    pub duration: Duration,
 }
 
 /// What watching clusters needs.
@@ -143,6 +155,7 @@ impl Settings {
             api: api(&flags.api, &identity)?,
             servers: servers(&flags.servers, &flags.ingress.receiver_bind_address),
             commit_request_ttl: flags.saves.commit_request_ttl,
+            lease: lease(&flags.leader_election),
             identity,
             not_built,
         })
@@ -201,6 +214,13 @@ fn api(flags: &ApiFlags, identity: &IdentitySettings) -> Result<ApiSettings, mod
         registration: flags.api_registration,
         unavailable_timeout: flags.api_unavailable_timeout,
         owner: ObjectName::new(flags.api_owner.as_str()).ok(),
+    })
+}
+
+fn lease(flags: &LeaderElectionFlags) -> Option<LeaseSettings> {
+    flags.leader_elect.then(|| LeaseSettings {
+        name: flags.leader_elect_resource_name.clone(),
+        duration: flags.leader_elect_lease_duration,
     })
 }
 

@@ -123,7 +123,12 @@ impl TargetReadiness {
 
     fn publication(&self, set: &mut ConditionSet) {
         if let Some(outage) = &self.outage {
-            set.contribute(Verdict::Progressing, PROGRESSING, outage.message());
+            let (verdict, reason) = if outage.credential_refused {
+                (Verdict::Stalled, "PushSessionFailed")
+            } else {
+                (Verdict::Progressing, PROGRESSING)
+            };
+            set.contribute(verdict, reason, outage.message());
         }
     }
 
@@ -386,6 +391,7 @@ impl EncryptionProblem {
             Self::MissingSecret => "MissingSecret",
             Self::InvalidConfig => "InvalidConfig",
             Self::SecretCreateDisabled => "SecretCreateDisabled",
+            Self::ObjectsRefused => "EncryptionNotConfigured",
         }
     }
 }

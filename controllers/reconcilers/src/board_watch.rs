@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use board::{BranchView, Directory, DirectoryReader, Reader, SourceView, TargetView};
+use board::{
+    BranchView, Directory, DirectoryReader, FolderState, Publication, Reader, SourceView,
+    TargetView,
+};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -21,6 +24,9 @@ const DEBOUNCE: Duration = Duration::from_secs(1);
 
 /// How long a change may wait that only says how many edits wait to be published, while some do before and after it.
 const COUNTS_DEBOUNCE: Duration = Duration::from_secs(5);
+
+/// How long a change may wait that can make an object Ready.
+const READY_DEBOUNCE: Duration = Duration::from_millis(5);
 
 /// Whom to wake, and how long each may wait.
 type WakesWithin = BTreeMap<Wake, Duration>;
@@ -65,6 +71,8 @@ pub(crate) async fn follow(
                 Some(changed) = waiting.next() => match changed {
                     Changed::Branch(key, reader, streak) => {
                         wake_all(&wakes, seen.take_branch(&key, reader.now())).await;
+                        // A start makes many changes in a row, and a pause would delay Ready.
+                        let streak = if is_starting(&reader.now()) { Streak::default() } else { streak };
                         waiting.push(wait_for_branch(key, reader, streak));
                     }
                     Changed::Source(key, reader, streak) => {
@@ -190,7 +198,7 @@ impl Seen {
 /// Says whom a new view of a branch concerns: open windows and queues concern no status.
 fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchView) -> WakesWithin {
     let mut wakes = WakesWithin::new();
-    if let Some(within) = before.map_or(Some(DEBOUNCE), |before| status_due(before, now)) {
+    if let Some(within) = before.map_or(Some(READY_DEBOUNCE), |before| status_due(before, now)) {
         wakes.insert(Wake::GitBranch(NamespacedName::from(key)), within);
     }
     let shared = |view: &BranchView| (view.publication.clone(), view.intake);
@@ -201,6 +209,10 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
         if old.is_some_and(|old| old.last_commit != view.last_commit) {
             // A push ends what there was to gather, and pushes keep their distance by themselves.
             wakes.insert(target(key), Duration::ZERO);
+        } else if is_mirrored(view)
+            && !old.is_some_and(|old| is_mirrored(old) && old.collections == view.collections)
+        {
+            wakes.insert(target(key), READY_DEBOUNCE);
         } else if all || old.is_none_or(|old| !is_same_but_for_counts(old, view)) {
             wakes.insert(target(key), DEBOUNCE);
         } else if old != Some(view) {
@@ -212,6 +224,9 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
 
 /// Says how soon the status of a GitBranch has to follow its view, if at all.
 fn status_due(before: &BranchView, now: &BranchView) -> Option<Duration> {
+    if before.base.is_none() && now.base.is_some() {
+        return Some(READY_DEBOUNCE);
+    }
     if before.publication != now.publication || before.journal != now.journal {
         return Some(DEBOUNCE);
     }
@@ -224,6 +239,23 @@ fn status_due(before: &BranchView, now: &BranchView) -> Option<Duration> {
         }
         (None, _) | (_, None) => Some(DEBOUNCE),
     }
+}
+
+/// Says whether the folder is accepted and every first snapshot that has arrived is pushed.
+fn is_mirrored(view: &TargetView) -> bool {
+    view.folder == FolderState::Accepted
+        && !view.collections.is_empty()
+        && view.first_replay_published(view.collections.keys())
+}
+
+/// Says whether a branch writer is on its way to the first push of a target.
+fn is_starting(view: &BranchView) -> bool {
+    let is_due = |target: &TargetView| {
+        !is_mirrored(target) && !matches!(target.folder, FolderState::Refused(_))
+    };
+    view.publication == Publication::Healthy
+        && view.window.is_none()
+        && view.targets.values().any(is_due)
 }
 
 fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
@@ -262,12 +294,19 @@ fn source_wakes(before: Option<&SourceView>, now: &SourceView) -> WakesWithin {
     for (key, streams) in &now.targets {
         let old = before.and_then(|before| before.get(key));
         if all || old != Some(streams) {
-            wakes.insert(target(key), DEBOUNCE);
+            let is_streaming =
+                !streams.streams.is_empty() && streams.streaming() == streams.streams.len();
+            let within = if is_streaming {
+                READY_DEBOUNCE
+            } else {
+                DEBOUNCE
+            };
+            wakes.insert(target(key), within);
             let rules = streams
                 .rules
                 .keys()
                 .chain(old.iter().flat_map(|old| old.rules.keys()));
-            wakes.extend(rules.map(|rule| soon(Wake::rule(rule))));
+            wakes.extend(rules.map(|rule| (Wake::rule(rule), within)));
         }
     }
     wakes
@@ -386,7 +425,7 @@ mod tests {
             }),
             ..view(&[])
         };
-        assert_eq!(status_due(&view(&[]), &at(0)), Some(DEBOUNCE));
+        assert_eq!(status_due(&view(&[]), &at(0)), Some(READY_DEBOUNCE));
         assert_eq!(status_due(&at(0), &at(0)), None);
         assert_eq!(
             status_due(&at(0), &at(5_000)),

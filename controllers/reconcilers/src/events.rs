@@ -1,4 +1,4 @@
-//! Events: one for each commit, each refusal and each change of `Ready`.
+//! Events: one for each commit, each refusal, each flip of `Ready` and each new failure in it.
 //!
 //! They are a courtesy to whoever runs `kubectl describe`: when too many wait, or the API server does not take
 //! one, it is dropped and counted. Conditions and metrics are what counts. What branch writers report waits in
@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use branch::Occurrence;
+use crds::conditions::Reason;
 use crds::{GitBranch, GitTarget};
 use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
@@ -95,15 +96,49 @@ fn news_of_ready<K: Resource<DynamicType = ()>>(
     after: &[Condition],
 ) -> Option<PendingEvent> {
     let now = conditions::ready(after)?;
-    if conditions::ready(before).is_some_and(|before| before.status == now.status) {
+    let before = conditions::ready(before);
+    let warning = is_failure(now, before);
+    let is_new_failure = warning && before.is_some_and(|before| before.reason != now.reason);
+    if before.is_some_and(|before| before.status == now.status) && !is_new_failure {
         return None;
     }
     Some(PendingEvent {
         about: object.object_ref(&()),
-        warning: now.status != "True",
+        warning,
         reason: now.reason.clone(),
         message: now.message.clone(),
     })
+}
+
+/// Says whether `Ready` reports a failure, as opposed to progress or a wait for another object, which reports its own.
+fn is_failure(now: &Condition, before: Option<&Condition>) -> bool {
+    match Reason::from_word(&now.reason) {
+        _ if now.status == "True" => false,
+        Some(
+            Reason::Progressing
+            | Reason::Checking
+            | Reason::Reconciling
+            | Reason::NotChecked
+            | Reason::NotReady
+            | Reason::Rechecking
+            | Reason::AwaitingDiscovery
+            | Reason::InitialReplay
+            | Reason::ResumeReplay
+            | Reason::GitProviderNotReady
+            | Reason::GitBranchNotReady
+            | Reason::KubeProviderNotReady
+            | Reason::GitTargetNotReady,
+        ) => false,
+        // Objects that are applied together arrive in any order.
+        Some(
+            Reason::GitProviderNotFound
+            | Reason::GitBranchNotFound
+            | Reason::KubeProviderNotFound
+            | Reason::GitTargetNotFound
+            | Reason::NoResolvedTypes,
+        ) => before.is_some_and(|before| before.status == "True"),
+        _ => true,
+    }
 }
 
 /// Words what a branch writer, or who removes what one left, reports.
@@ -132,6 +167,22 @@ pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> Pendin
                 ),
             }
         }
+        Occurrence::Overwritten {
+            commit,
+            overwritten,
+            ..
+        } => PendingEvent {
+            about,
+            warning: true,
+            reason: "CommitOverwritten".to_owned(),
+            message: format!(
+                "commit {} replaced changes that commit {} made to {} and that were not seen applied to the cluster; \
+                 the live object wins, so apply them again if they are still wanted",
+                commit.short(),
+                overwritten.commit.short(),
+                overwritten.path
+            ),
+        },
         Occurrence::Refused { refusal, .. } => {
             let object = refusal
                 .object
@@ -227,7 +278,9 @@ impl EventWriter {
     /// Nobody hears about a GitTarget that is gone.
     fn word(&self, occurrence: &Occurrence) -> Option<PendingEvent> {
         let target = match occurrence {
-            Occurrence::Published { target, .. } | Occurrence::Refused { target, .. } => target,
+            Occurrence::Published { target, .. }
+            | Occurrence::Overwritten { target, .. }
+            | Occurrence::Refused { target, .. } => target,
             Occurrence::GivenUp { branch, uid, .. } => {
                 return Some(news_of(occurrence, branch_reference(branch, uid)));
             }
@@ -508,7 +561,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_flip_of_ready_is_news() {
+    fn a_flip_of_ready_or_a_new_failure_is_an_event_and_only_failures_warn() {
         let condition = |status: &str, reason: &str| Condition {
             type_: "Ready".to_owned(),
             status: status.to_owned(),
@@ -526,7 +579,19 @@ mod tests {
             Some((false, "Succeeded".to_owned()))
         );
         let failing = [condition("False", "A")];
-        assert_eq!(news(&failing, condition("False", "B")), None);
+        assert_eq!(news(&failing, condition("False", "A")), None);
+        assert_eq!(news(&failing, condition("False", "Progressing")), None);
+        for reason in ["Progressing", "GitBranchNotReady", "GitBranchNotFound"] {
+            let starting = condition("False", reason);
+            assert_eq!(
+                news(&[], starting.clone()),
+                Some((false, reason.to_owned()))
+            );
+            assert_eq!(
+                news(&[starting], condition("False", "B")),
+                Some((true, "B".to_owned()))
+            );
+        }
         assert_eq!(
             news(&failing, condition("True", "Succeeded")),
             Some((false, "Succeeded".to_owned()))

@@ -175,9 +175,14 @@ pub(crate) fn cluster_watch_rule(change: &Change<ClusterWatchRule>, _: &Stores) 
     watch_rule::watches::on_self(change)
 }
 
-/// Returns whom a change of a Namespace wakes: only its labels count.
+/// Returns whom a change of a Namespace wakes: only its labels and its deletion count.
 pub(crate) fn namespace(change: &Change<Namespace>, stores: &Stores) -> Vec<Wake> {
-    if !change.differs(|namespace| namespace.labels().clone()) {
+    if !change.differs(|namespace| {
+        (
+            namespace.labels().clone(),
+            crate::place::is_leaving(namespace),
+        )
+    }) {
         return Vec::new();
     }
     let Some(name) = change.object().map(|namespace| namespace.name_any()) else {

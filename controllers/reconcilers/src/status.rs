@@ -1,14 +1,17 @@
 //! One status patch: a merge patch of what differs, guarded by the version that was read.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use kube::api::{Patch, PatchParams, Request};
+use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Api, Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use crate::failure::Failure;
+use crate::kind::Next;
 
 /// When an object is looked at again whose status could not be written because it had changed. The change
 /// itself is on its way to the store.
@@ -62,6 +65,41 @@ where
             Ok(Outcome::Outdated)
         }
         Err(error) => Err(Failure::api("a status update")(error)),
+    }
+}
+
+/// Waits until the store holds another version of the object than this one, for at most [`AFTER_OUTDATED`]. A reconcile
+/// of the old version would conflict, or find its status unchanged although the API server has a newer one.
+async fn wait_for_cache<K>(store: &Store<K>, object: &K) -> bool
+where
+    K: Resource<DynamicType = ()> + Clone + 'static,
+{
+    let reference = ObjectRef::from_obj(object);
+    let is_stale =
+        |cached: Arc<K>| cached.meta().resource_version == object.meta().resource_version;
+    let mut pause = Duration::from_millis(2);
+    while store.get(&reference).is_some_and(is_stale) {
+        if pause > AFTER_OUTDATED {
+            return false;
+        }
+        tokio::time::sleep(pause).await;
+        pause *= 2;
+    }
+    true
+}
+
+impl Outcome {
+    /// Returns when to reconcile next, once the store has caught up with the write. `next` applies if all went well.
+    pub(crate) async fn next<K>(self, store: &Store<K>, object: &K, next: Duration) -> Next
+    where
+        K: Resource<DynamicType = ()> + Clone + 'static,
+    {
+        Next::After(match self {
+            Self::Unchanged => next,
+            _ if !wait_for_cache(store, object).await => next.min(AFTER_OUTDATED),
+            Self::Written => next,
+            Self::Outdated => Duration::ZERO,
+        })
     }
 }
 

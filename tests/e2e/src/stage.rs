@@ -214,6 +214,27 @@ impl<C: Cluster> Stage<C> {
         Ok(())
     }
 
+    /// Starts a second operator as another Pod would run: with its own data directory and without listeners.
+    pub fn start_second_operator(
+        &self,
+        workbench: &Workbench,
+        kubeconfig: &Kubeconfig,
+    ) -> Result<Process> {
+        let listeners = ["api", "health-probe", "metrics"];
+        let mut more = listeners
+            .map(|name| format!("--{name}-bind-address=0"))
+            .to_vec();
+        more.push("--api-registration=none".to_owned());
+        operator::start(
+            &self.program,
+            "second",
+            workbench,
+            &self.chart,
+            kubeconfig,
+            &more,
+        )
+    }
+
     /// Returns the folder that the operator keeps its stores in.
     pub fn data_folder(&self) -> PathBuf {
         operator::data_folder(&self.workbench)

@@ -17,7 +17,7 @@ use super::tally::tally;
 use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
 use crate::commit_message::{LiveCommit, Message, ReconcileCommit};
 use crate::message::TargetConfig;
-use crate::state::{Draft, DraftKind, PendingWrite};
+use crate::state::{Draft, DraftKind, OverwrittenCommit, PendingWrite};
 
 impl Cycle<'_> {
     /// Decides every draft that is not decided yet, in order, each on top of the one before.
@@ -65,7 +65,8 @@ impl Cycle<'_> {
         let tally = tally(&draft.kind, &outcome);
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));
-        let made = self.make_write(draft, target, outcome);
+        let overwritten = self.find_overwritten(&target, &snapshot.files, &outcome);
+        let made = self.make_write(draft, target, outcome, overwritten);
         if let (Ok(Some(_)), Some(planned)) = (&made, planned) {
             self.note_kept(key.0, &key.1, &snapshot.files, planned);
         }
@@ -101,6 +102,7 @@ impl Cycle<'_> {
         draft: &Draft,
         target: Arc<TargetConfig>,
         outcome: Outcome,
+        overwritten: Vec<OverwrittenCommit>,
     ) -> Result<Option<PendingWrite>, (CommitError, FolderPath)> {
         let objects = changed(&outcome);
         let save = self.save_of(draft.id).map(|save| &save.accepted.save);
@@ -133,6 +135,7 @@ impl Cycle<'_> {
             types: draft.types(),
             numbers: draft.numbers.clone(),
             commit,
+            overwritten,
             bytes,
         };
         if let Some(projection) = &mut self.git.projection {

@@ -81,6 +81,12 @@ pub trait Ledger: Send {
 #[error("the branch writer has ended, so nothing is sent")]
 pub struct LedgerClosed;
 
+/// Decides whether this process may push. Checked before every push.
+pub trait Fence: Send + Sync {
+    /// Says whether the process is certain that no other one has taken its branches over.
+    fn allows_push(&self) -> bool;
+}
+
 /// Owns everything that the Git job changes. Handed to the job by value and back.
 pub struct GitContext {
     pub(super) identity: BranchIdentity,
@@ -97,6 +103,9 @@ pub struct GitContext {
     pub(super) renew_after: Option<Instant>,
     /// Where pushes are noted; `None` notes nothing.
     pub(super) ledger: Option<Box<dyn Ledger>>,
+    /// `None` allows every push.
+    pub(super) fence: Option<Arc<dyn Fence>>,
+    pub(super) foreign_changes: super::overwrite::ForeignChanges,
 }
 
 /// The folders of a branch's targets, as they were last read.
@@ -212,12 +221,19 @@ impl GitContext {
             folders: Folders::default(),
             renew_after: None,
             ledger: None,
+            fence: None,
+            foreign_changes: super::overwrite::ForeignChanges::default(),
         }
     }
 
     /// Notes every push from now on.
     pub fn use_ledger(&mut self, ledger: Box<dyn Ledger>) {
         self.ledger = Some(ledger);
+    }
+
+    /// Checks the fence before every push from now on.
+    pub fn use_fence(&mut self, fence: Arc<dyn Fence>) {
+        self.fence = Some(fence);
     }
 
     /// Replaces the way to the remote.

@@ -5,15 +5,17 @@
 //! machine wants is a [`CycleRequest`]; what happened is a [`CycleOutcome`]; both are plain values. The job
 //! decides nothing about time: no retry, no cooldown.
 
+mod batch;
 mod cycle_error;
 mod decide;
 mod git_context;
 mod keep;
 mod order;
+mod overwrite;
 mod projection;
 mod publish;
 mod saves;
 pub(crate) mod tally;
 
-pub use git_context::{Catalogs, GitContext, Keyring, Ledger, LedgerClosed};
+pub use git_context::{Catalogs, Fence, GitContext, Keyring, Ledger, LedgerClosed};
 pub use machine::cycle::*;

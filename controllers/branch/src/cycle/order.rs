@@ -14,7 +14,7 @@ use super::git_context::{BaseCommit, GitContext};
 use super::{CycleError, CycleOutcome, CycleRequest, FetchReason, Unanswered};
 use crate::state::PendingWrite;
 
-/// How often one cycle plans again because the branch moved before its push arrived.
+/// How many races in a row one cycle may lose.
 const ATTEMPTS: u32 = 5;
 /// How many commits of others are gone through to find one of ours below them.
 const SEARCHED: u32 = 1000;
@@ -28,6 +28,12 @@ pub(super) struct Cycle<'a> {
     pub outcome: CycleOutcome,
     /// What is decided and not on the remote, oldest first; grows as drafts are decided.
     pub pending: Vec<Arc<PendingWrite>>,
+    /// Decided writes that follow `pending` in a later push of this cycle.
+    pub deferred: Vec<Arc<PendingWrite>>,
+    /// How many objects one push may carry; `None` until a race is lost.
+    pub batch_limit: Option<usize>,
+    /// The targets whose folders are scanned when the cycle ends.
+    pub unscanned: BTreeSet<TargetKey>,
     /// Whether the remote was asked in this cycle.
     pub refs_read: bool,
     /// The types that the cluster of a target failed to convert in this cycle; they are not waited for again.
@@ -55,6 +61,9 @@ impl GitContext {
             request,
             outcome: CycleOutcome::default(),
             pending,
+            deferred: Vec::new(),
+            batch_limit: None,
+            unscanned: BTreeSet::new(),
             refs_read: false,
             silent: BTreeSet::new(),
             depth: NonZeroU32::MIN,
@@ -62,6 +71,8 @@ impl GitContext {
         };
         let result = cycle.work();
         cycle.git.remote.end_by(None);
+        cycle.pending.append(&mut cycle.deferred);
+        cycle.scan_remaining();
         cycle.forget_folders();
         if result.is_ok() && cycle.pending.is_empty() && cycle.git.renew_worn_store() {
             cycle.outcome.fetches.push(FetchReason::Renewal);
@@ -93,14 +104,18 @@ impl Cycle<'_> {
             }
             self.settle_unanswered()?;
         }
-        for attempt in 0..ATTEMPTS {
-            if attempt > 0 && Instant::now() >= deadline {
+        let mut losses = 0;
+        while losses < ATTEMPTS {
+            if self.outcome.lost_races > 0 && Instant::now() >= deadline {
                 return Err(contended(
                     "the time for one cycle ran out while the branch kept moving".to_owned(),
                 ));
             }
             self.project()?;
             self.decide()?;
+            if self.pending.is_empty() && self.next_batch() {
+                continue;
+            }
             if self.pending.is_empty() {
                 // Nothing to push, so no push will tell whether the base still holds: ask, and judge again
                 // on what the remote has now.
@@ -114,8 +129,19 @@ impl Cycle<'_> {
                 return Ok(());
             }
             match self.push()? {
-                Pushed::Landed => return Ok(()),
+                Pushed::Landed => {
+                    // Without a store the deferred writes wait for the next cycle.
+                    if self.git.store.is_none() || !self.next_batch() {
+                        return Ok(());
+                    }
+                    losses = 0;
+                    // They were sent on an older tip, so they cannot land any more.
+                    self.request.unanswered.clear();
+                    self.request.doubtful.clear();
+                }
                 Pushed::Moved(reported) => {
+                    losses += 1;
+                    self.pending.append(&mut self.deferred);
                     self.outcome.lost_races += 1;
                     // The first attempt has the time that its calls take; those after it end with the cycle.
                     self.git.remote.end_by(Some(deadline));
@@ -130,6 +156,7 @@ impl Cycle<'_> {
                         return Ok(());
                     }
                     self.settle_unanswered()?;
+                    self.shrink_batch();
                 }
             }
         }
@@ -259,9 +286,14 @@ impl Cycle<'_> {
             parent: base_commit.parent.clone(),
         });
         self.note_foreign(&base_commit);
+        self.record_foreign_changes(known.as_ref(), base_commit.root.as_ref());
         self.git.base_commit = Some(base_commit.clone());
         super::publish::check_parent(&self.git.identity, &base_commit)?;
-        if moved || self.request.ls_remote {
+        if self.outcome.lost_races > 0 {
+            let targets = self.request.targets.iter();
+            self.unscanned
+                .extend(targets.map(|target| target.key.clone()));
+        } else if moved || self.request.ls_remote {
             let targets = self.request.targets.clone();
             self.scan_folders(&targets)?;
         }

@@ -134,7 +134,11 @@ impl Cycle<'_> {
         if let Some(planned) = Planned::alone(&outcome, &policy) {
             self.note_kept(write.id, &write.target, &snapshot.files, planned);
         }
+        let mut overwritten = write.overwritten.clone();
+        let more = self.find_overwritten(&write.target, &snapshot.files, &outcome);
+        super::overwrite::merge(&mut overwritten, more);
         let made = commit.map(|commit| PendingWrite {
+            overwritten,
             objects: super::decide::changed(&outcome),
             actions: outcome.decided,
             commit,

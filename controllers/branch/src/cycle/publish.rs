@@ -1,7 +1,5 @@
 //! The ground to build on, and the push that is compared with it.
 
-use std::sync::Arc;
-
 use board::{ParentState, ParentView, ProvedBy, PublicationErrorKind};
 use repository::{Advertisement, DefaultBranch, PushOutcome, PushRequest};
 
@@ -10,8 +8,7 @@ use super::git_context::BaseCommit;
 use super::order::{Cycle, Pushed};
 use super::{CycleError, ProvedBase, Published, Unanswered};
 use crate::journal::{Numbers, Sent};
-use crate::message::TargetConfig;
-use crate::state::{BranchIdentity, PendingWrite};
+use crate::state::BranchIdentity;
 use model::CommitId;
 
 /// Concludes from one advertisement what the next commit builds on.
@@ -152,6 +149,17 @@ impl Cycle<'_> {
             must_be_empty: parent.is_some_and(|parent| parent.state == ParentState::Unborn),
         };
         self.note(&new, base_commit.tip.as_ref())?;
+        // After the journal, which may have been slow. A push that is delayed beyond this point names the tip that it
+        // was planned on, so it cannot land on top of a successor's commit.
+        let fence = self.git.fence.as_ref();
+        if fence.is_some_and(|fence| !fence.allows_push()) {
+            return Err(CycleError {
+                kind: PublicationErrorKind::NotLeader,
+                message: "pushes are paused until the leader election Lease is renewed".to_owned(),
+                not_before: None,
+                unanswered: None,
+            });
+        }
         match self.git.remote.push(&request) {
             PushOutcome::Landed { tip } => self.land(tip).map(|()| Pushed::Landed),
             PushOutcome::Moved { now, advertisement } => {
@@ -225,18 +233,20 @@ impl Cycle<'_> {
                 return Ok(());
             }
         }
-        self.scan_written(&written);
+        self.unscanned
+            .extend(written.iter().map(|write| write.target.key.clone()));
         Ok(())
     }
 
-    /// Looks at the folders that were just published: what was written may have another layout.
-    fn scan_written(&mut self, written: &[Arc<PendingWrite>]) {
-        let is_written =
-            |target: &Arc<TargetConfig>| written.iter().any(|write| write.target.key == target.key);
+    /// Scans the folders that were pushed to or that moved in a lost race. Done last, so that it delays no push.
+    pub(super) fn scan_remaining(&mut self) {
+        if self.unscanned.is_empty() || self.git.store.is_none() {
+            return;
+        }
         let mut targets = self.request.targets.clone();
-        targets.retain(is_written);
+        targets.retain(|target| self.unscanned.contains(&target.key));
         if let Err(cycle_error) = self.scan_folders(&targets) {
-            // The push is done, and the next look starts with a store that is fetched again.
+            // What was pushed stays pushed, and the next cycle starts with a store that is fetched again.
             tracing::warn!(branch = %self.git.identity.key, "dropping the local store: {}", cycle_error.message);
             self.git.drop_store();
         }

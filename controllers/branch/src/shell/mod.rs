@@ -493,6 +493,14 @@ impl BranchActor {
             } => {
                 tracing::info!(%branch, %target, %commit, objects = count, %subject, "published");
             }
+            Occurrence::Overwritten {
+                target,
+                commit,
+                overwritten,
+            } => {
+                let (path, overwritten) = (&overwritten.path, &overwritten.commit);
+                tracing::warn!(%branch, %target, %commit, %overwritten, %path, "replaced a change that was not applied");
+            }
             Occurrence::Refused { target, refusal } => {
                 tracing::warn!(%branch, %target, code = %refusal.code, "not written: {refusal}");
             }

@@ -109,6 +109,11 @@ impl Fleet {
         (fleet, handle)
     }
 
+    /// Makes every branch writer check the fence before each push.
+    pub fn use_fence(&mut self, fence: Arc<dyn branch::cycle::Fence>) {
+        self.lookups.fence = Some(fence);
+    }
+
     /// Runs until the token is cancelled; then ends the watches, lets branch writers publish what they hold,
     /// and returns once all have ended. When the budget is used up, conversations with Git servers are cut off.
     pub async fn run(mut self, shutdown: CancellationToken) {

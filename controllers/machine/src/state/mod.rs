@@ -8,6 +8,7 @@
 mod outcome;
 mod permit;
 mod recovery;
+mod removals;
 mod retry;
 mod saves;
 mod targets;
@@ -29,10 +30,11 @@ use crate::journal::Settled;
 use crate::message::{BranchMessage, Event};
 use permit::CycleState;
 use recovery::Recovery;
+use removals::Removals;
 pub use retry::RetryClock;
 pub use targets::{TargetState, Targets};
 pub use window::OpenWindow;
-pub use writes::{Draft, DraftKind, PendingWrite, WriteId, WriteSource};
+pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
 
 /// Who the branch writer works for. Fixed for its life.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,6 +114,7 @@ pub struct BranchState {
     /// What an earlier writer left.
     recovery: Recovery,
     saves: saves::Saves,
+    removals: Removals,
     /// Accepted writes that need nothing more since this step began.
     settled: Vec<Settled>,
     /// Accepted changes that were let go in this step.
@@ -123,6 +126,9 @@ pub struct BranchState {
 /// How often publishing may fail while the process stops: enough for a host that stumbles, and one that is away does not
 /// keep the next process waiting.
 const MAX_DRAIN_ATTEMPTS: u32 = 4;
+
+/// How often the remote is read while a target has refusals. A fix in Git causes no Kubernetes event.
+const RECHECK_INTERVAL: Millis = 10_000;
 
 /// Why and until when the machine ends.
 #[derive(Debug, Clone, Copy)]
@@ -159,6 +165,7 @@ impl BranchState {
             intake: IntakeState::Open,
             recovery: Recovery::default(),
             saves: saves::Saves::default(),
+            removals: Removals::default(),
             settled: Vec::new(),
             dropped: Vec::new(),
             stopping: None,
@@ -190,6 +197,7 @@ impl BranchState {
             Event::CycleLost => self.take_loss(now),
             Event::ShutDown => self.stop(now, false),
         }
+        self.resume_removals(now);
         self.close_window_if_due(now);
         self.close_window_if_full(now);
         self.stop_waiting_if_due(now);
@@ -259,6 +267,12 @@ impl BranchState {
             BranchMessage::Snapshot(snapshot) => self.take_snapshot(now, *snapshot),
             BranchMessage::ConfigureTarget(config) => {
                 let before = self.targets.config(&config.key);
+                // A window keeps the settings that it was opened with, and they apply if its target leaves.
+                let prunes_otherwise = before.as_ref().is_some_and(|it| it.prune != config.prune);
+                let window = self.window.as_ref();
+                if prunes_otherwise && window.is_some_and(|window| window.is_for(&config.key)) {
+                    self.close_window(now);
+                }
                 if self.cycle == CycleState::Runs && before.is_some_and(|before| *before != *config)
                 {
                     self.changed_meanwhile.insert(config.key.clone());
@@ -278,6 +292,7 @@ impl BranchState {
                     self.close_window(now);
                 }
                 self.targets.withdraw(&key);
+                self.drop_removals(&key);
             }
             BranchMessage::ForgetCollection { target, collection } => {
                 self.targets.forget_collection(&target, &collection);
@@ -328,7 +343,12 @@ impl BranchState {
 
     /// Returns when the next cycle has to run, or `None` when nothing asks for one.
     fn next_cycle_at(&self) -> Option<Millis> {
-        let refresh = match (&self.base, self.settings.refresh_interval) {
+        let recheck = self.targets.has_refusals().then_some(RECHECK_INTERVAL);
+        let interval = recheck
+            .into_iter()
+            .chain(self.settings.refresh_interval)
+            .min();
+        let refresh = match (&self.base, interval) {
             (Some(base), Some(interval)) => Some(base.proved_at.monotonic.saturating_add(interval)),
             _ => None,
         };
@@ -346,8 +366,13 @@ impl BranchState {
         Some(wanted.max(not_before))
     }
 
-    /// Returns when the push cooldown allows a push.
+    /// Returns when the push cooldown allows a push. A first snapshot is exempt, because its target is not Ready
+    /// before it is pushed.
     fn publish_at(&self) -> Millis {
+        let is_snapshot = |write: &Arc<PendingWrite>| write.source == WriteSource::Resync;
+        if self.pending.iter().any(is_snapshot) && self.targets.awaits_first_snapshot_push() {
+            return 0;
+        }
         match (&self.last_push, self.stopping) {
             (_, Some(_)) | (None, _) => 0,
             (Some((_, at)), None) => at.monotonic.saturating_add(self.settings.push_cooldown),
@@ -409,6 +434,7 @@ impl BranchState {
             if stopping.insist {
                 self.give_up_saves(now, effects);
             }
+            let unpublished = unpublished + self.removals.deferred_count();
             effects.push(Effect::Stopped { unpublished });
         }
     }

@@ -35,8 +35,12 @@ impl BranchState {
         }
         for scan in outcome.folders {
             if let Some(target) = self.targets.get_mut(&scan.target) {
+                let is_news = target.note_scan(&scan);
                 target.note_layout(now, scan.layout, scan.commit);
                 target.stale_recipients = scan.stale_recipients;
+                if !is_news {
+                    continue;
+                }
             }
             self.take_folder(&scan.target, scan.state, effects);
         }
@@ -46,8 +50,14 @@ impl BranchState {
         for decided in outcome.drafts {
             self.take_draft(now, decided, effects);
         }
+        if outcome.lost_races > 0 {
+            // A draft may have been refused on an older tip than the one that was scanned.
+            self.targets.forget_write_refusals();
+        }
         if let Some(published) = outcome.published {
             self.take_publication(now, published, effects);
+            // An error after a batch was pushed starts a new backoff.
+            self.retry = None;
         }
         match outcome.cycle_error {
             None => {
@@ -141,7 +151,7 @@ impl BranchState {
         };
         match outcome.result {
             DraftResult::FolderRefused(issues) => {
-                self.settle(draft.numbers.clone(), Settlement::Refused);
+                self.defer_removals(draft.target_key(), &draft.numbers);
                 self.refuse_folder(&draft, issues, effects);
             }
             DraftResult::Suspended => {
@@ -161,6 +171,7 @@ impl BranchState {
         let key = draft.target_key().clone();
         if let Some(target) = self.targets.get_mut(&key) {
             target.lost.extend(draft.collections());
+            target.refused_by_write |= target.folder == FolderState::Accepted;
         }
         self.take_folder(&key, FolderState::Refused(issues), effects);
     }
@@ -175,6 +186,7 @@ impl BranchState {
         let key = draft.target_key().clone();
         if let Some(target) = self.targets.get_mut(&key) {
             target.folder = FolderState::Accepted;
+            target.refused_by_write = false;
             for collection in draft.collections() {
                 let to = match verdict.write {
                     Some(_) => CollectionProgress::Decided,
@@ -244,11 +256,17 @@ impl BranchState {
         } else {
             Settlement::Refused
         };
+        let of_folder = |refusal: &Refusal| refusal.scope == RefusalScope::Folder;
+        let is_folder_refused = replay.refusals.iter().any(of_folder);
         self.refuse_pending(&before, replay.refusals, effects);
         match replay.write {
             Some(write) => self.pending[position] = Arc::new(write),
             None => {
-                self.settle(before.numbers.clone(), how);
+                if is_folder_refused {
+                    self.defer_removals(&before.target.key, &before.numbers);
+                } else {
+                    self.settle(before.numbers.clone(), how);
+                }
                 self.pending.remove(position);
                 self.advance_published(&before);
             }
@@ -314,6 +332,13 @@ impl BranchState {
                 self.advance_published(&write);
                 self.note_commit(&write.target.key, &write.commit);
                 effects.push(Effect::Announce(Box::new(self.announce(&write))));
+                effects.extend(write.overwritten.iter().map(|overwritten| {
+                    Effect::Announce(Box::new(Occurrence::Overwritten {
+                        target: write.target.key.clone(),
+                        commit: write.commit.clone(),
+                        overwritten: overwritten.clone(),
+                    }))
+                }));
             }
         }
     }

@@ -55,7 +55,7 @@ const CONTENTION_SPEEDUP: Millis = 20;
 /// Doubles from the first wait to the longest, a tenth shorter or longer so that branches spread out.
 fn wait_after(cycle_error: PublicationErrorKind, attempts: u32, settings: &Settings) -> Millis {
     let (first, longest) = match cycle_error {
-        PublicationErrorKind::Contended => (
+        PublicationErrorKind::Contended | PublicationErrorKind::NotLeader => (
             settings.retry_first / CONTENTION_SPEEDUP,
             settings.retry_first,
         ),

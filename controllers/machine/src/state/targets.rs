@@ -6,6 +6,7 @@ use std::sync::Arc;
 use board::{CollectionProgress, FolderState, LayoutView, Retention};
 use model::{Collection, CommitId, Layout, Millis, Now, Refusal, ResourceId, TargetKey};
 
+use crate::cycle::FolderScan;
 use crate::message::TargetConfig;
 
 /// What the machine knows of one target.
@@ -31,6 +32,10 @@ pub struct TargetState {
     pub last_commit: Option<CommitId>,
     /// Collections of which a change was dropped, so that only a fresh snapshot brings it back.
     pub lost: BTreeSet<Collection>,
+    /// The commit at which the folder was last scanned.
+    scanned_at: Option<CommitId>,
+    /// Whether a write was refused although the scan before it accepted the folder.
+    pub(super) refused_by_write: bool,
 }
 
 /// The targets on the branch.
@@ -50,12 +55,16 @@ impl Targets {
                 if !same_folder {
                     state.layout = None;
                 }
-                if *state.config != *config {
+                let is_changed = *state.config != *config;
+                if is_changed {
                     state.reconsider_refusals();
+                    state.refused_by_write = false;
                 }
                 let same_keys = state.config.encryption == config.encryption;
                 state.config = config;
-                !same_folder || !same_keys
+                !same_folder
+                    || !same_keys
+                    || (is_changed && matches!(state.folder, FolderState::Refused(_)))
             }
             None => {
                 self.states.insert(key, TargetState::new(config));
@@ -86,6 +95,30 @@ impl Targets {
 
     pub(super) fn get(&self, key: &TargetKey) -> Option<&TargetState> {
         self.states.get(key)
+    }
+
+    /// Says whether a target that is not suspended has a refused folder or refused objects.
+    pub(super) fn has_refusals(&self) -> bool {
+        self.states.values().any(|state| {
+            let is_refused = matches!(state.folder, FolderState::Refused(_));
+            !state.config.suspended && (is_refused || !state.refused.is_empty())
+        })
+    }
+
+    /// Lets the next scan of each folder count again.
+    pub(super) fn forget_write_refusals(&mut self) {
+        for state in self.states.values_mut() {
+            state.refused_by_write = false;
+        }
+    }
+
+    /// Says whether the first snapshot of a collection is committed and not pushed yet.
+    pub(super) fn awaits_first_snapshot_push(&self) -> bool {
+        let mut all = self
+            .states
+            .values()
+            .flat_map(|state| state.collections.values());
+        all.any(|progress| *progress == CollectionProgress::Decided)
     }
 
     pub(super) fn get_mut(&mut self, key: &TargetKey) -> Option<&mut TargetState> {
@@ -150,6 +183,8 @@ impl TargetState {
             retention_changed_at: 0,
             last_commit: None,
             lost: BTreeSet::new(),
+            scanned_at: None,
+            refused_by_write: false,
         }
     }
 
@@ -160,6 +195,16 @@ impl TargetState {
             .values()
             .filter_map(|(_, collection)| collection.clone());
         self.lost.extend(reconsidered);
+    }
+
+    /// Notes a scan and says whether its verdict counts. A scan cannot see what only a write runs into, so it does not
+    /// clear such a refusal until the branch has moved.
+    pub(super) fn note_scan(&mut self, scan: &FolderScan) -> bool {
+        if self.scanned_at != scan.commit || scan.state != FolderState::Accepted {
+            self.refused_by_write = false;
+        }
+        self.scanned_at.clone_from(&scan.commit);
+        !self.refused_by_write
     }
 
     /// Takes which kustomization a look at a commit found. Commit and time are those of the change and not of the

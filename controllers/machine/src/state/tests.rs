@@ -1,5 +1,6 @@
 //! The machine against a remote that is a few lines of data, under a clock moved by hand.
 
+mod refused_folder;
 mod saves;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -490,6 +491,7 @@ fn made(draft: &Draft, kills: u64) -> PendingWrite {
     };
     PendingWrite {
         message_fell_back: false,
+        overwritten: Vec::new(),
         id: draft.id,
         target: Arc::clone(&draft.target),
         closed_at: draft.closed_at,

@@ -127,11 +127,28 @@ impl BranchState {
             return self.let_go(&delivery.target, numbers, DropReason::TargetGone);
         };
         if target.suspended {
+            self.supersede_removal(&delivery.target, delivery.object_id());
             self.targets
                 .note_lost(&delivery.target, delivery.collection.clone());
             let numbers = Numbers::one(*number);
             return self.let_go(&delivery.target, numbers, DropReason::Suspended);
         }
+        self.track_removal(&accepted);
+        self.add_to_window(now, target, accepted);
+        self.attach_save(now);
+        if self.stopping.is_some() {
+            self.close_window(now);
+        }
+    }
+
+    /// Adds a change to the open window, or to a new one if that is another author's or target's.
+    pub(super) fn add_to_window(
+        &mut self,
+        now: Now,
+        target: Arc<TargetConfig>,
+        accepted: Accepted,
+    ) {
+        let delivery = &accepted.delivery;
         let fits = self.window.as_ref().is_some_and(|window| {
             window.author == delivery.author && window.target.key == delivery.target
         });
@@ -141,10 +158,6 @@ impl BranchState {
         match &mut self.window {
             Some(window) => window.add(now, accepted),
             None => self.window = Some(OpenWindow::open(now, target, accepted)),
-        }
-        self.attach_save(now);
-        if self.stopping.is_some() {
-            self.close_window(now);
         }
     }
 

@@ -89,10 +89,22 @@ pub struct PendingWrite {
     pub types: Vec<Arc<ServedType>>,
     /// The commit that it was last made into.
     pub commit: CommitId,
+    /// Commits of others whose changes it replaces.
+    #[serde(default)]
+    pub overwritten: Vec<OverwrittenCommit>,
     /// The accepted changes that went into it; none for a snapshot.
     pub numbers: Numbers,
     /// What it costs of the buffer.
     pub bytes: usize,
+}
+
+/// Somebody else's commit that changed an object in Git, was not seen applied, and is replaced by the live object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OverwrittenCommit {
+    /// The commit.
+    pub commit: CommitId,
+    /// A file in which one of its changes is replaced.
+    pub path: model::RepoPath,
 }
 
 impl Draft {
@@ -168,6 +180,7 @@ impl BranchState {
     pub(super) fn take_snapshot(&mut self, now: Now, snapshot: Snapshot) {
         self.close_window(now);
         self.recovery.forget_seen(&snapshot);
+        self.supersede_removals(&snapshot);
         let Some(target) = self.targets.config(&snapshot.target) else {
             return;
         };
@@ -195,6 +208,9 @@ impl BranchState {
     pub(super) fn settle(&mut self, numbers: Numbers, how: Settlement) {
         if numbers.is_empty() {
             return;
+        }
+        for number in numbers.iter() {
+            self.removals.forget(number);
         }
         match self.settled.last_mut() {
             Some(last) if last.how == how => last.numbers.extend(&numbers),

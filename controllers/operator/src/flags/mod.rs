@@ -10,6 +10,7 @@ pub mod attribution;
 mod check;
 pub mod git;
 pub mod ingress;
+pub mod leader_election;
 pub mod logging;
 pub(crate) mod not_built;
 mod parse;
@@ -94,6 +95,9 @@ pub struct Flags {
     /// Health and metrics.
     #[command(flatten)]
     pub servers: servers::ServerFlags,
+    /// Leader election.
+    #[command(flatten)]
+    pub leader_election: leader_election::LeaderElectionFlags,
     /// Saves.
     #[command(flatten)]
     pub saves: saves::SaveFlags,

@@ -36,6 +36,8 @@ pub fn install(flags: &LoggingFlags) -> anyhow::Result<()> {
         Encoder::Json => builder
             .json()
             .flatten_event(true)
+            // The module would go under the key `target`, which names the GitTarget.
+            .with_target(false)
             .with_current_span(false)
             .try_init(),
         Encoder::Console => builder.try_init(),

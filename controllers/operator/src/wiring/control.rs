@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::push_receiver;
 use crate::flags::value::Listen;
+use crate::leader_election::Leadership;
 use crate::metrics::Metrics;
 use crate::servers::BindError;
 use crate::settings::{GitSettings, Settings};
@@ -37,11 +38,12 @@ pub(super) struct Control {
 }
 
 impl Control {
-    /// Starts the supervisor of the actors, then the reconcilers.
+    /// Starts the supervisor of the actors, then the reconcilers, which wait until this process leads.
     pub(super) fn start(
         settings: &Settings,
         client: kube::Client,
         directory: DirectoryWriter,
+        leadership: Option<Leadership>,
         metrics: &mut Metrics,
     ) -> anyhow::Result<Self> {
         let clock: Arc<dyn branch::Clock> = Arc::new(SystemClock::start());
@@ -61,7 +63,10 @@ impl Control {
             recorder: recorder(&settings.git)?,
             shutdown_budget: settings.git.cycle_timeout,
         };
-        let (fleet, handle) = Fleet::new(fleet_settings, directory);
+        let (mut fleet, handle) = Fleet::new(fleet_settings, directory);
+        if let Some(leadership) = &leadership {
+            fleet.use_fence(leadership.fence());
+        }
         let mut control = Self {
             reconcilers: JoinSet::new(),
             receiver: JoinSet::new(),
@@ -88,7 +93,15 @@ impl Control {
             ));
         }
         let stop = control.stop_reconcilers.clone();
-        control.reconcilers.spawn(reconcilers.run(stop));
+        control.reconcilers.spawn(async move {
+            if let Some(leadership) = leadership {
+                let acquired = stop.orders.run_until_cancelled(leadership.acquired());
+                if acquired.await.is_none() {
+                    return;
+                }
+            }
+            reconcilers.run(stop).await;
+        });
         Ok(control)
     }
 

@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::attribution::Attribution;
 use crate::flags::value::Listen;
+use crate::leader_election::Election;
 use crate::metrics::Metrics;
 use crate::servers::{self, Readiness, health, scrape};
 use crate::settings::Settings;
@@ -45,7 +46,15 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         .context(
             "cannot tell how to reach the cluster; run in a Pod, or use --kubeconfig or KUBECONFIG",
         )?;
-    let mut control = Control::start(&settings, client.clone(), directory, &mut metrics)?;
+    let mut election = Election::start(&settings, client.clone());
+    let leadership = election.leadership.clone();
+    let mut control = Control::start(
+        &settings,
+        client.clone(),
+        directory,
+        leadership,
+        &mut metrics,
+    )?;
     let (registry, _) = metrics.registrar.finish();
     let last = CancellationToken::new();
     let mut servers = serve_beside(&settings, &readiness, registry, &last).await?;
@@ -58,10 +67,12 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         error = control.failed() => Some(error),
         error = api.failed() => Some(error),
         error = attribution.failed() => Some(error),
+        error = election.failed() => Some(error),
     };
     readiness.shut_down();
     api.deregister().await;
     control.stop().await;
+    election.release().await;
     api.stop().await;
     attribution.stop().await;
     last.cancel();

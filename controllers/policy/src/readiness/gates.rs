@@ -46,6 +46,8 @@ pub enum EncryptionProblem {
     InvalidConfig,
     /// The Secret does not exist and may not be made.
     SecretCreateDisabled,
+    /// Sensitive objects are selected and cannot be encrypted.
+    ObjectsRefused,
 }
 
 /// Whether the source cluster answers.
@@ -150,6 +152,8 @@ pub struct Outage {
     pub since: String,
     /// What failed.
     pub failed: String,
+    /// Whether the host refused the credential, which no retry fixes.
+    pub credential_refused: bool,
     /// Whether new changes are kept waiting at their source.
     pub intake_paused: bool,
     /// When the next attempt is, in RFC 3339.

@@ -38,18 +38,23 @@ pub(super) async fn apply(
     let api: Api<GitBranch> = context.api(&observed.place);
     // The finalizer changes the version that a status patch is guarded by, so it goes first and alone.
     match decision.step {
-        Step::HoldOn => return finalizer(&api, &observed.object, true).await,
+        Step::HoldOn => return finalizer(context, &api, &observed.object, true).await,
         Step::LetGo => {
             // No writer runs, so what an earlier process left is published by nobody.
             if let Some(uid) = place::uid(observed.object.as_ref()) {
                 context.fleet.forget_branch(&observed.key, &uid).await?;
             }
-            return finalizer(&api, &observed.object, false).await;
+            return finalizer(context, &api, &observed.object, false).await;
         }
         Step::Nothing | Step::Keep | Step::Drain | Step::Released => {}
     }
     let before = observed.object.status.clone().unwrap_or_default();
     let outcome = status::write(&api, observed.object.as_ref(), &before, &decision.status).await?;
+    let next = outcome.next(
+        &context.stores.git_branches,
+        &*observed.object,
+        decision.next,
+    );
     match outcome {
         Outcome::Written => {
             let (old, new) = (&before.conditions, &decision.status.conditions);
@@ -61,7 +66,7 @@ pub(super) async fn apply(
             }
         }
         Outcome::Unchanged => {}
-        Outcome::Outdated => return Ok(Next::After(status::AFTER_OUTDATED)),
+        Outcome::Outdated => return Ok(next.await),
     }
     if matches!(eligibility, Eligibility::Unready { .. }) {
         keep_signing(context, observed).await?;
@@ -79,7 +84,7 @@ pub(super) async fn apply(
         }
         Step::Nothing | Step::HoldOn | Step::LetGo => {}
     }
-    Ok(Next::After(decision.next))
+    Ok(next.await)
 }
 
 /// Lets the writer of a GitBranch end, and tells the claim desk once it has.
@@ -177,7 +182,12 @@ fn factory(endpoint: Endpoint) -> RemoteFactory {
 }
 
 /// Puts the finalizer on or takes it off. Whatever comes of it, the object is looked at again at once.
-async fn finalizer(api: &Api<GitBranch>, object: &GitBranch, on: bool) -> Result<Next, Failure> {
+async fn finalizer(
+    context: &Context,
+    api: &Api<GitBranch>,
+    object: &GitBranch,
+    on: bool,
+) -> Result<Next, Failure> {
     let mut finalizers = object.finalizers().to_vec();
     finalizers.retain(|name| name != crds::GIT_BRANCH_FINALIZER);
     if on {
@@ -194,10 +204,12 @@ async fn finalizer(api: &Api<GitBranch>, object: &GitBranch, on: bool) -> Result
         )
         .await
     {
-        Ok(_) => Ok(Next::After(status::AFTER_OUTDATED)),
-        Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => {
-            Ok(Next::After(status::AFTER_OUTDATED))
-        }
-        Err(error) => Err(Failure::api("a change of a finalizer")(error)),
+        Ok(_) => {}
+        Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => {}
+        Err(error) => return Err(Failure::api("a change of a finalizer")(error)),
     }
+    let store = &context.stores.git_branches;
+    Ok(Outcome::Outdated
+        .next(store, object, status::AFTER_OUTDATED)
+        .await)
 }

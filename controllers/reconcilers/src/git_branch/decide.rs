@@ -306,9 +306,9 @@ fn of_error(fault: PublicationErrorKind) -> (Verdict, &'static str) {
         PublicationErrorKind::Signing => {
             (Verdict::Progressing, Reason::GitProviderNotReady.as_str())
         }
-        PublicationErrorKind::Contended | PublicationErrorKind::Store => {
-            (Verdict::Progressing, PROGRESSING)
-        }
+        PublicationErrorKind::Contended
+        | PublicationErrorKind::Store
+        | PublicationErrorKind::NotLeader => (Verdict::Progressing, PROGRESSING),
     }
 }
 

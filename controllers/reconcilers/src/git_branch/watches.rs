@@ -14,16 +14,14 @@ pub(crate) fn on_self(change: &Change<GitBranch>) -> Option<NamespacedName> {
     NamespacedName::of(object.as_ref())
 }
 
-/// Its spec and whether it is Ready count; when it was last verified does not.
+/// Its spec and its Ready condition count; when it was last verified does not.
 pub(crate) fn on_git_provider(
     change: &Change<GitProvider>,
     stores: &Stores,
 ) -> Vec<NamespacedName> {
     let ready = change.differs(|provider| {
-        provider
-            .status
-            .as_ref()
-            .is_some_and(|status| conditions::is_ready(&status.conditions))
+        let status = provider.status.as_ref();
+        status.map(|status| conditions::own_words(&status.conditions))
     });
     let place = change
         .object()

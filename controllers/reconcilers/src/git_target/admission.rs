@@ -49,6 +49,11 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
         &observed.sensitivity,
     )
     .map_err(TargetProblem::InvalidConfig)?;
+    if observed.namespace_terminating {
+        // The namespace controller deletes the target and the mirrored objects in no fixed order, so mirroring these
+        // deletes would remove an arbitrary part of the folder.
+        config.prune = manifests::PruneMode::Never;
+    }
     let encryption = observed.encryption.order.as_ref();
     config.encryption = encryption.map(|encryption| encryption.stamp.clone());
     let claims: Vec<PathClaim> = observed.siblings.iter().filter_map(claim).collect();

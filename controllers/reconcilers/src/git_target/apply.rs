@@ -16,6 +16,8 @@ pub(super) async fn apply(
     mut decision: Decision,
     memory: &mut Memory,
 ) -> Result<Next, Failure> {
+    // First, so that it does not depend on a status write that may fail.
+    bring_about(context, observed, &decision, memory).await?;
     let object = observed.subject.object.as_ref();
     let mut before = object.status.clone().unwrap_or_default();
     if before.conditions == decision.status.conditions {
@@ -32,12 +34,9 @@ pub(super) async fn apply(
             &decision.status.conditions,
         );
     }
-    // What may be mirrored does not wait for a status that could not be written.
-    bring_about(context, observed, &decision, memory).await?;
-    match outcome {
-        Outcome::Outdated => Ok(Next::After(status::AFTER_OUTDATED)),
-        Outcome::Written | Outcome::Unchanged => Ok(Next::After(decision.next)),
-    }
+    Ok(outcome
+        .next(&context.stores.git_targets, object, decision.next)
+        .await)
 }
 
 async fn bring_about(

@@ -28,7 +28,7 @@ pub(super) struct Decision {
     pub(super) mirror: Mirror,
     /// Collections of which a fresh snapshot is needed.
     pub(super) resync: Vec<Collection>,
-    /// Whether a person asked for a fresh look at the folder.
+    /// Whether to read the folder and list every collection again.
     pub(super) ls_remote: bool,
     pub(super) next: Duration,
 }
@@ -74,7 +74,7 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         .unwrap_or_default();
     Decision {
         status,
-        ls_remote: observed.request.is_some() && mirror == Mirror::Unchanged && order.is_some(),
+        ls_remote: needs_relist(observed, order),
         resync: wanted.iter().filter(due).cloned().collect(),
         mirror,
         next: match summary {
@@ -82,6 +82,16 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
             Summary::Reconciling | Summary::Stalled => settings.converging,
         },
     }
+}
+
+/// Says whether a running mirror has to list everything again: on request, and when `prune.mode` becomes `Always`. A
+/// mirror that starts lists everything anyway.
+fn needs_relist(observed: &Observed, order: Option<&MirrorOrder>) -> bool {
+    let (Some(before), Some(now)) = (&observed.order, order) else {
+        return false;
+    };
+    let sweeps = |order: &MirrorOrder| order.config.prune == manifests::PruneMode::Always;
+    observed.request.is_some() || (sweeps(now) && !sweeps(before))
 }
 
 /// Compares what should be asked of the fleet with what was asked; only a difference counts as a new order.
@@ -111,6 +121,7 @@ fn evaluate(
     rules: usize,
     mirror: &Mirror,
 ) -> ConditionSet {
+    let encryption = gates::encryption(observed, encryption);
     let readiness = readiness(observed, problem, encryption, rules, mirror);
     let mut set = readiness.conditions();
     let refused = gates::refused_objects(observed);
@@ -124,6 +135,11 @@ fn evaluate(
             "the folder mirrors the source cluster, except {} object(s) that are refused; first: {object}{first}",
             refused.len()
         );
+        set.succeed_with(Reason::Succeeded.as_str(), message);
+    }
+    if observed.namespace_terminating && !readiness.suspended {
+        let message =
+            "the namespace is terminating, so nothing is removed from the folder any more";
         set.succeed_with(Reason::Succeeded.as_str(), message);
     }
     if observed.subject.object.spec.applier_claim_ref.is_some() {

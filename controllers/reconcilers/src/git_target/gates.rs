@@ -6,7 +6,8 @@ use board::{
 use crds::conditions::Reason;
 use model::{Refusal, RefusalCode};
 use policy::{
-    FirstReplay, Outage, PathGate, ReadyGate, RenderGate, SourceGate, StreamGate, StreamTrouble,
+    EncryptionGate, EncryptionProblem, FirstReplay, Outage, PathGate, ReadyGate, RenderGate,
+    SourceGate, StreamGate, StreamTrouble,
 };
 
 use super::observe::Observed;
@@ -143,6 +144,32 @@ pub(super) fn target_view(observed: &Observed) -> Option<&TargetView> {
     observed.branch_view.as_deref()?.targets.get(&observed.key)
 }
 
+/// Fails the gate while sensitive objects are refused for lack of encryption. The other objects are still mirrored.
+pub(super) fn encryption(observed: &Observed, configured: EncryptionGate) -> EncryptionGate {
+    let refused = target_view(observed)
+        .into_iter()
+        .flat_map(|view| &view.refused);
+    let mut refused =
+        refused.filter(|refusal| refusal.code == RefusalCode::EncryptionNotConfigured);
+    let is_suspended = observed.subject.object.spec.suspend.unwrap_or(false);
+    let is_usable = matches!(
+        configured,
+        EncryptionGate::NotRequired | EncryptionGate::Ready { .. }
+    );
+    let Some(first) = refused.next().filter(|_| is_usable && !is_suspended) else {
+        return configured;
+    };
+    let object = first.object.as_ref().map(|id| format!("{id}: "));
+    EncryptionGate::Problem {
+        kind: EncryptionProblem::ObjectsRefused,
+        message: format!(
+            "{} sensitive object(s) are refused, the others are mirrored; first: {}{first}",
+            1 + refused.count(),
+            object.unwrap_or_default()
+        ),
+    }
+}
+
 pub(super) fn path(observed: &Observed) -> PathGate {
     let Some(view) = target_view(observed) else {
         return PathGate::NotChecked;
@@ -206,10 +233,12 @@ pub(super) fn outage(observed: &Observed) -> Option<Outage> {
         Publication::Healthy | Publication::Waiting { .. } => None,
         Publication::Failing {
             since,
+            fault,
             message,
             retry_at,
             ..
         } => Some(Outage {
+            credential_refused: *fault == board::PublicationErrorKind::Credential,
             since: times::text(*since),
             failed: message.clone(),
             intake_paused: view.intake == IntakeState::Paused,

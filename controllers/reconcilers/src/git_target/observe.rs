@@ -20,6 +20,8 @@ use crate::watch_rule::Rule;
 pub(super) struct Observed {
     pub(super) subject: Candidate,
     pub(super) key: TargetKey,
+    /// Whether the target's own namespace is being deleted.
+    pub(super) namespace_terminating: bool,
     /// Every GitTarget on the same GitBranch, this one included.
     pub(super) siblings: Vec<Candidate>,
     /// Every KubeProvider: any of them may carry the audit route of this target's.
@@ -84,6 +86,9 @@ pub(super) fn observe(
     let source = source.and_then(|place| directory.sources.get(&KubeProviderKey::from(place)));
     Observed {
         key: TargetKey::from(place),
+        namespace_terminating: stores
+            .namespace_of(place)
+            .is_some_and(|namespace| crate::place::is_leaving(namespace.as_ref())),
         siblings: siblings.collect(),
         providers: stores.kube_providers.state(),
         rules: stores.rules_of(place),

@@ -143,6 +143,7 @@ fn new() -> Observed {
     let subject = candidate(target("team-a/apps", "apps", json!({})));
     Observed {
         key: key(),
+        namespace_terminating: false,
         siblings: vec![subject.clone()],
         providers: vec![provider("All")],
         rules: vec![rule().into()],
@@ -381,12 +382,40 @@ fn refusals_go_to_the_condition_that_they_are_about() {
         "False RenderDoesNotMatchLive"
     );
     let secret = with(RefusalCode::EncryptionNotConfigured);
-    assert_eq!(shown(&secret, "Ready"), "True Succeeded", "the others land");
-    assert!(
-        message(&secret).contains("except 1 object(s) that are refused"),
-        "{}",
-        message(&secret)
+    for type_ in ["Ready", "EncryptionConfigured"] {
+        assert_eq!(shown(&secret, type_), "False EncryptionNotConfigured");
+    }
+    assert_eq!(
+        decision(&secret).mirror,
+        Mirror::Unchanged,
+        "the others land"
     );
+    let other = with(RefusalCode::MultiDocumentTarget);
+    assert!(
+        message(&other).contains("except 1 object(s) that are refused"),
+        "{}",
+        message(&other)
+    );
+}
+
+#[test]
+fn a_running_target_lists_again_when_pruning_widens_and_on_request_despite_a_spec_change() {
+    let with_prune = |observed, mode: &str| {
+        with_subject(observed, |subject| {
+            let prune = serde_json::from_value(json!({"mode": mode})).unwrap();
+            Arc::make_mut(&mut subject.object).spec.prune = Some(prune);
+        })
+    };
+    assert!(decision(&with_prune(running(), "Always")).ls_remote);
+    assert!(
+        !decision(&with_prune(new(), "Always")).ls_remote,
+        "a start lists anyway"
+    );
+    let mut tightened = with_prune(running(), "Never");
+    assert!(!decision(&tightened).ls_remote);
+    tightened.request = Some("now".to_owned());
+    let decided = decision(&tightened);
+    assert!(decided.ls_remote && matches!(decided.mirror, Mirror::Start(_)));
 }
 
 fn commit(digit: &str) -> CommitId {

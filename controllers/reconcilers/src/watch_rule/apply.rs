@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 
 use crds::watch_rule::WatchRuleStatus;
+use kube::runtime::reflector::Store;
 use kube::{Api, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 
@@ -24,10 +25,27 @@ pub(super) async fn apply(
     match &observed.object {
         Rule::Namespaced(rule) => {
             let api = Api::namespaced(client, &rule.namespace().unwrap_or_default());
-            write(context, &api, rule.as_ref(), &before, decision).await
+            write(
+                context,
+                &api,
+                &context.stores.watch_rules,
+                rule.as_ref(),
+                &before,
+                decision,
+            )
+            .await
         }
         Rule::Cluster(rule) => {
-            write(context, &Api::all(client), rule.as_ref(), &before, decision).await
+            let store = &context.stores.cluster_watch_rules;
+            write(
+                context,
+                &Api::all(client),
+                store,
+                rule.as_ref(),
+                &before,
+                decision,
+            )
+            .await
         }
     }
 }
@@ -35,23 +53,21 @@ pub(super) async fn apply(
 async fn write<K>(
     context: &Context,
     api: &Api<K>,
+    store: &Store<K>,
     object: &K,
     before: &WatchRuleStatus,
     decision: Decision,
 ) -> Result<Next, Failure>
 where
-    K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug,
+    K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + 'static,
 {
-    match status::write(api, object, before, &decision.status).await? {
-        Outcome::Written => {
-            context.event_recorder.ready_changed(
-                object,
-                &before.conditions,
-                &decision.status.conditions,
-            );
-        }
-        Outcome::Unchanged => {}
-        Outcome::Outdated => return Ok(Next::After(status::AFTER_OUTDATED)),
+    let outcome = status::write(api, object, before, &decision.status).await?;
+    if outcome == Outcome::Written {
+        context.event_recorder.ready_changed(
+            object,
+            &before.conditions,
+            &decision.status.conditions,
+        );
     }
-    Ok(Next::After(decision.next))
+    Ok(outcome.next(store, object, decision.next).await)
 }

@@ -58,7 +58,7 @@ fn b001_two_peers_push_every_second_and_every_commit_of_all_three_is_there() {
     });
     stage.wait_current("demo").unwrap();
     println!(
-        "{OBJECTS} changes without peers: slowest {} ms, {} ms of CPU; while {PEERS} peers pushed {pushes:?} times: slowest {} ms, {} ms of CPU",
+        "{OBJECTS} changes without peers: longest wait {} ms, {} ms of CPU; while {PEERS} peers pushed {pushes:?} times: longest wait {} ms, {} ms of CPU",
         alone.slowest, alone.cpu, contended.slowest, contended.cpu
     );
 

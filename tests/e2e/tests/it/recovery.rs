@@ -218,23 +218,23 @@ spec:
   rules: [{{apiGroups: [""], resources: [secrets]}}]
 "#
     );
-    let ready = |stage: &Stage, wanted: fn(&str) -> bool| {
+    let ready = |stage: &Stage, wanted: fn(&e2e::conditions::Condition) -> bool| {
         let conditions = stage.conditions(TEAM, "gittarget/demo");
-        conditions
-            .wait("Ready", |found| {
-                found.status == "True" && wanted(&found.message)
-            })
-            .unwrap();
+        conditions.wait("Ready", wanted).unwrap();
     };
     // Twice, because a collection that comes back starts from nothing.
     for _ in 0..2 {
         stage.admin.apply(&rule).unwrap();
-        ready(&stage, |message| message.contains("git-credential"));
+        ready(&stage, |found| {
+            found.reason == "EncryptionNotConfigured" && found.message.contains("git-credential")
+        });
         stage
             .admin
             .run(&["delete", "watchrule", "secrets", "-n", TEAM])
             .unwrap();
-        ready(&stage, |message| !message.contains("refused"));
+        ready(&stage, |found| {
+            found.status == "True" && !found.message.contains("refused")
+        });
     }
     stage.stop_operator().unwrap();
 }

@@ -152,8 +152,17 @@ fn race(changes: &[Change], foreign: &[Foreign], forgets: bool) -> (CycleOutcome
     let mut publish = request(&[&apps], Vec::new());
     publish.pending = writes(&decided);
     let before = scene.keyring.plans();
-    let published = scene.run(publish);
-    (published, scene.keyring.plans() - before)
+    let mut published = scene.run(publish);
+    // A new job has not seen the foreign commits arrive, so it cannot name them.
+    for replay in &mut published.replayed {
+        if let Some(write) = &mut replay.write {
+            write.overwritten.clear();
+        }
+    }
+    // The scans after the fetch and after the push ask for keys too.
+    let scans = 1 + usize::from(published.published.is_some());
+    let asked = scene.keyring.plans() - before;
+    (published, asked.saturating_sub(scans))
 }
 
 fn writes(outcome: &CycleOutcome) -> Vec<std::sync::Arc<branch::state::PendingWrite>> {

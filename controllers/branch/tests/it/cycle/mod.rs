@@ -7,6 +7,7 @@
 )]
 
 mod keep;
+mod others;
 mod saves;
 mod support;
 

@@ -45,6 +45,8 @@ pub(crate) struct Server {
     pub branches: BTreeMap<BranchName, CommitId>,
     pub next: Push,
     pub pushes: usize,
+    /// A peer wins the race against every push of more Git objects than this.
+    pub outruns: usize,
     /// Pushes that wait for [`Server::catch_up`].
     late: Vec<PushRequest>,
     /// Whether each push was to end with its cycle.
@@ -186,6 +188,10 @@ impl Remote for Line {
         if let Push::Loses(path, content) = next {
             server.commit(path, content);
         }
+        if request.pack.objects() > server.outruns {
+            let count = server.pushes.to_string();
+            server.commit("peer.txt", &count);
+        }
         if next == Push::Refuses {
             let text = "not by you".to_owned();
             return PushOutcome::Refused { text };
@@ -285,6 +291,7 @@ impl Scene {
             branches: BTreeMap::new(),
             next: Push::Takes,
             pushes: 0,
+            outruns: usize::MAX,
             late: Vec::new(),
             ends: Vec::new(),
             end_by: None,

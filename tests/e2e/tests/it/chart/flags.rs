@@ -215,6 +215,12 @@ const REACHES: &[(&str, &str, &str)] = &[
         r#""gitops-reverser""#,
         "--api-owner=gitops-reverser",
     ),
+    ("leaderElection.enabled", "false", "--leader-elect=false"),
+    (
+        "leaderElection.leaseDuration",
+        r#""30s""#,
+        "--leader-elect-lease-duration=30s",
+    ),
     ("replicaCount", "1", "--replica-count=1"),
     ("tls.mode", r#""self""#, "--api-tls-mode=self"),
 ];

@@ -1,0 +1,243 @@
+//! Finds the commits of others that a write undoes.
+//!
+//! The live object wins over Git. When somebody changes its document and the change is not applied, the next write of
+//! the object replaces that change. Each fetch therefore records which files others changed, and each plan records
+//! which objects Git agrees with again. Files are compared only where a write touches a file that changed in between.
+//! This only feeds an Event: what cannot be read is skipped and never fails a cycle.
+
+mod fields;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use manifests::{Decision, FileEdit, Outcome};
+use model::{
+    CommitId, Content, Contents, FileEntry, Files, FolderPath, RepoPath, ResourceId, TargetKey,
+};
+use repository::Store;
+
+use super::decide::{changed, tree_edit};
+use super::order::Cycle;
+use crate::message::TargetConfig;
+use crate::state::OverwrittenCommit;
+use fields::{Field, Fields};
+
+/// How many fetches that changed one file are remembered.
+const FETCHES_PER_FILE: usize = 8;
+/// How many commits of one fetch are searched for the one that changed a field.
+const SEARCHED_COMMITS: usize = 100;
+/// How many overwritten commits are reported for one write.
+const REPORTED_COMMITS: usize = 5;
+
+/// What others changed on the branch since this process started.
+#[derive(Default)]
+pub(super) struct ForeignChanges {
+    /// Counts the fetches that moved the branch.
+    sequence: u64,
+    targets: BTreeMap<TargetKey, FolderChanges>,
+}
+
+#[derive(Default)]
+struct FolderChanges {
+    /// The fetches that changed each file, newest first.
+    files: BTreeMap<RepoPath, VecDeque<Fetch>>,
+    /// The last fetch after which each object was written or found unchanged.
+    synced: BTreeMap<ResourceId, u64>,
+}
+
+#[derive(Clone)]
+struct Fetch {
+    sequence: u64,
+    from: CommitId,
+    to: CommitId,
+}
+
+impl Cycle<'_> {
+    /// Records the files of each target that changed when the base commit moved.
+    pub(super) fn record_foreign_changes(
+        &mut self,
+        from: Option<&CommitId>,
+        to: Option<&CommitId>,
+    ) {
+        let (request, known) = (&self.request, &mut self.git.foreign_changes);
+        let (Some(from), Some(to), Some(store)) = (from, to, &mut self.git.store) else {
+            return;
+        };
+        // After a push without an answer, the new commits may be our own.
+        if from == to || !request.unanswered.is_empty() || !request.doubtful.is_empty() {
+            return;
+        }
+        let is_on_branch = |key: &TargetKey| request.targets.iter().any(|it| it.key == *key);
+        known.targets.retain(|key, _| is_on_branch(key));
+        known.sequence += 1;
+        let fetch = Fetch {
+            sequence: known.sequence,
+            from: from.clone(),
+            to: to.clone(),
+        };
+        for target in &request.targets {
+            let folder = &target.folder;
+            let (Ok(old), Ok(new)) = (store.snapshot(from, folder), store.snapshot(to, folder))
+            else {
+                continue;
+            };
+            for change in new.files.changes_since_below(&old.files, folder) {
+                let changes = known.targets.entry(target.key.clone()).or_default();
+                let fetches = changes.files.entry(change.path).or_default();
+                fetches.truncate(FETCHES_PER_FILE - 1);
+                fetches.push_front(fetch.clone());
+            }
+        }
+    }
+
+    /// Returns the commits whose changes a plan on `files` replaces, and marks its objects as in sync.
+    pub(super) fn find_overwritten(
+        &mut self,
+        target: &TargetConfig,
+        files: &Files,
+        outcome: &Outcome,
+    ) -> Vec<OverwrittenCommit> {
+        let git = &mut *self.git;
+        let sequence = git.foreign_changes.sequence;
+        let changes = git.foreign_changes.targets.get_mut(&target.key);
+        let (Some(changes), Some(store), Some(projection)) =
+            (changes, &mut git.store, &git.projection)
+        else {
+            return Vec::new();
+        };
+        let objects = changed(outcome);
+        let mut found = Vec::new();
+        for edit in &outcome.edits {
+            if found.len() < REPORTED_COMMITS && changes.files.contains_key(&edit.path) {
+                let current = read(files, &projection.attempt, &edit.path);
+                let file = FileHistory {
+                    store: &mut *store,
+                    folder: &target.folder,
+                    path: &edit.path,
+                };
+                let commits =
+                    current.and_then(|current| changes.replaced(file, &current, edit, &objects));
+                merge(&mut found, commits.unwrap_or_default());
+            }
+        }
+        for one in &outcome.decisions {
+            match one.decision {
+                Decision::Removed { .. } => drop(changes.synced.remove(&one.id)),
+                Decision::NoChange | Decision::Edited { .. } | Decision::Created { .. } => {
+                    changes.synced.insert(one.id.clone(), sequence);
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+}
+
+/// Adds the commits that are not listed yet, up to the limit.
+pub(super) fn merge(known: &mut Vec<OverwrittenCommit>, more: Vec<OverwrittenCommit>) {
+    for one in more {
+        if known.len() < REPORTED_COMMITS && known.iter().all(|it| it.commit != one.commit) {
+            known.push(one);
+        }
+    }
+}
+
+impl FolderChanges {
+    /// Returns the commits that set a value which the edit replaces.
+    fn replaced(
+        &self,
+        mut file: FileHistory<'_>,
+        current: &Fields,
+        edit: &FileEdit,
+        objects: &[ResourceId],
+    ) -> Option<Vec<OverwrittenCommit>> {
+        let next = Fields::read(&tree_edit(edit).content.unwrap_or_default())?;
+        let mut open: BTreeSet<&Field> = current.differences(&next).collect();
+        let mut found = Vec::new();
+        for fetch in self.files.get(&edit.path)? {
+            open.retain(|field| self.synced_at(field, objects) < fetch.sequence);
+            if open.is_empty() {
+                break;
+            }
+            let (Some(before), Some(after)) = (file.at(&fetch.from), file.at(&fetch.to)) else {
+                break;
+            };
+            let is_set_here =
+                |field: &&Field| !before.agree(&after, field) && after.agree(current, field);
+            let (set_here, others): (BTreeSet<_>, _) = open.into_iter().partition(is_set_here);
+            open = others;
+            for commit in file.blame(fetch, &after, set_here) {
+                let path = edit.path.clone();
+                found.push(OverwrittenCommit { commit, path });
+            }
+        }
+        Some(found)
+    }
+
+    /// Returns when the object of a field was last in sync. A field of a kustomization may belong to any of the objects.
+    fn synced_at(&self, field: &Field, objects: &[ResourceId]) -> u64 {
+        let synced = |id| self.synced.get(id).copied().unwrap_or(0);
+        let named = objects.iter().filter(|id| id.name.as_str() == field.name);
+        let any = || objects.iter().map(synced).max();
+        named.map(synced).max().or_else(any).unwrap_or(0)
+    }
+}
+
+/// One file in the commits of the store.
+struct FileHistory<'a> {
+    store: &'a mut Store,
+    folder: &'a FolderPath,
+    path: &'a RepoPath,
+}
+
+impl FileHistory<'_> {
+    fn at(&mut self, commit: &CommitId) -> Option<Fields> {
+        let snapshot = self.store.snapshot(commit, self.folder).ok()?;
+        read(&snapshot.files, &*self.store, self.path)
+    }
+
+    /// Returns the commits of a fetch that gave these fields the values that they have in `after`.
+    fn blame(
+        &mut self,
+        fetch: &Fetch,
+        after: &Fields,
+        mut open: BTreeSet<&Field>,
+    ) -> Vec<CommitId> {
+        if open.is_empty() {
+            return Vec::new();
+        }
+        let history = self
+            .store
+            .history_between(&fetch.to, Some(&fetch.from), SEARCHED_COMMITS);
+        let commits = history.map(|history| history.commits).unwrap_or_default();
+        let mut found = Vec::new();
+        let mut newer = fetch.to.clone();
+        for commit in commits.into_iter().skip(1) {
+            let Some(fields) = self.at(&commit) else {
+                break;
+            };
+            let count = open.len();
+            open.retain(|field| fields.agree(after, field));
+            if open.len() < count {
+                found.push(newer);
+            }
+            if open.is_empty() {
+                return found;
+            }
+            newer = commit;
+        }
+        found.push(newer);
+        found
+    }
+}
+
+/// Reads the fields of a file. A file that is absent has none.
+fn read(files: &Files, contents: &impl Contents, path: &RepoPath) -> Option<Fields> {
+    match files.get(path) {
+        None => Some(Fields::default()),
+        Some(FileEntry::Regular { content, .. }) => match contents.read(content).ok()? {
+            Content::Bytes(bytes) => Fields::read(&bytes),
+            Content::TooLarge { .. } => None,
+        },
+        Some(FileEntry::Symlink | FileEntry::Submodule) => None,
+    }
+}

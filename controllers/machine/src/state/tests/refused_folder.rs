@@ -1,0 +1,153 @@
+//! What happens while a folder is refused, and afterwards.
+
+use super::*;
+use crate::cycle::Replay;
+
+fn removal(name: &str, by: &str) -> BranchMessage {
+    let mut message = delivery("a", name, 1, by);
+    if let BranchMessage::Deliver(accepted) = &mut message {
+        let object = object(name, 1);
+        accepted.delivery.change = Change::Remove {
+            id: object.id().clone(),
+            served: Arc::clone(object.served()),
+            resource_version: "9".to_owned(),
+        };
+    }
+    message
+}
+
+fn issues() -> Vec<model::Refusal> {
+    vec![model::Refusal {
+        code: model::RefusalCode::UnsupportedContent,
+        scope: model::RefusalScope::Folder,
+        issue: None,
+        object: None,
+        at: None,
+        actor: model::Actor::Author,
+        message: "not YAML".to_owned(),
+        remedy: "fix it".to_owned(),
+    }]
+}
+
+impl World {
+    /// Ends the running cycle with a scan of the folder at this commit. Every draft and pending write is refused.
+    fn end_with_scan(&mut self, commit: char, state: FolderState) {
+        let request = self.running.take().unwrap();
+        let commit = Some(CommitId::new(commit.to_string().repeat(40)).unwrap());
+        let drafts = request.drafts.iter().map(|draft| DraftOutcome {
+            id: draft.id,
+            result: DraftResult::FolderRefused(issues()),
+        });
+        let replayed = request.pending.iter().map(|write| Replay {
+            id: write.id,
+            write: None,
+            refusals: issues(),
+        });
+        self.feed(Event::CycleDone(Box::new(CycleOutcome {
+            base: Some(ProvedBase {
+                commit: commit.clone(),
+                by: ProvedBy::Fetch,
+                parent: None,
+            }),
+            folders: vec![FolderScan {
+                target: target("a"),
+                commit,
+                state,
+                layout: None,
+                stale_recipients: None,
+            }],
+            drafts: drafts.collect(),
+            replayed: replayed.collect(),
+            ..CycleOutcome::default()
+        })));
+    }
+
+    /// Lets everything that waits be refused.
+    fn refuse_all(&mut self) {
+        self.pass(5_000);
+        while self.running.is_some() {
+            self.end_with_scan('1', FolderState::Refused(issues()));
+        }
+    }
+
+    /// Fixes the folder, and returns the objects and authors of the drafts that follow.
+    fn fix_folder(&mut self) -> Vec<(String, Author)> {
+        self.pass(RECHECK_INTERVAL);
+        assert!(self.running.as_ref().unwrap().ls_remote);
+        self.end_with_scan('2', FolderState::Accepted);
+        let mut found = Vec::new();
+        for draft in self.running.iter().flat_map(|request| &request.drafts) {
+            if let DraftKind::Window { author, entries } = &draft.kind {
+                let names = entries
+                    .iter()
+                    .map(|entry| entry.object_id().name.to_string());
+                found.extend(names.map(|name| (name, author.clone())));
+            }
+        }
+        found
+    }
+}
+
+#[test]
+fn a_refused_delete_survives_a_restart_and_lands_with_its_author() {
+    let mut world = World::settled();
+    world.send(delivery("a", "edited", 1, "alice"));
+    world.send(removal("x", "alice"));
+    world.send(removal("y", "bob"));
+    world.refuse_all();
+    assert_eq!(world.unsettled.len(), 2, "a snapshot restores the edit");
+    assert_eq!(world.state.view().targets[&target("a")].pending_objects, 2);
+    world.kill(false);
+    world.refuse_all();
+    let expected = [("x", "alice"), ("y", "bob")].map(|(name, by)| (name.to_owned(), author(by)));
+    assert_eq!(world.fix_folder(), expected);
+    world.end_cycle(End::Works);
+    assert!(world.unsettled.is_empty());
+}
+
+#[test]
+fn a_committed_delete_is_kept_when_a_newer_tip_refuses_the_folder() {
+    let mut world = World::settled();
+    world.send(removal("x", "alice"));
+    world.pass(5_000);
+    world.end_cycle(End::LostUnanswered);
+    world.pass(11_000);
+    world.refuse_all();
+    assert_eq!(world.fix_folder(), [("x".to_owned(), author("alice"))]);
+}
+
+#[test]
+fn a_refused_delete_is_cancelled_when_its_object_is_back_or_its_target_leaves() {
+    let mut world = World::settled();
+    for name in ["recreated", "listed", "gone"] {
+        world.send(removal(name, "alice"));
+    }
+    world.refuse_all();
+    world.send(delivery("a", "recreated", 2, "bob"));
+    world.send(BranchMessage::Snapshot(Box::new(Snapshot {
+        target: target("a"),
+        collection: collection(),
+        served: Arc::clone(object("listed", 2).served()),
+        objects: vec![object("listed", 2)],
+        protected: Vec::new(),
+        resource_version: "10".to_owned(),
+    })));
+    world.refuse_all();
+    assert_eq!(world.unsettled.len(), 1);
+    world.send(BranchMessage::WithdrawTarget(target("a")));
+    assert!(world.unsettled.is_empty());
+    assert_eq!(world.dropped, [(DropReason::TargetGone, 1)]);
+}
+
+#[test]
+fn a_scan_of_the_same_commit_does_not_clear_what_only_a_write_runs_into() {
+    let mut world = World::settled();
+    world.send(removal("x", "alice"));
+    world.pass(5_000);
+    world.end_with_scan('1', FolderState::Accepted);
+    world.pass(RECHECK_INTERVAL);
+    world.end_with_scan('1', FolderState::Accepted);
+    let folder = world.state.view().targets[&target("a")].folder.clone();
+    assert_eq!(folder, FolderState::Refused(issues()));
+    assert_eq!(world.fix_folder().len(), 1);
+}
