@@ -85,7 +85,7 @@ controllerManager:
   inClusterKubeProviders: []
   # -- Types (resource or group/resource) that reach Git only encrypted, beside core Secrets.
   additionalSensitiveResources: []
-  # -- Time after which finished CommitRequests are deleted. Not built yet.
+  # -- Time after which finished CommitRequests are deleted; 0 keeps them.
   commitRequestTTL: 48h
   # -- Memory that one branch may hold in unpublished writes.
   branchBufferMaxSize: 8Mi

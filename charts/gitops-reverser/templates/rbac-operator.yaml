@@ -35,6 +35,10 @@ rules:
       - kubeproviders/status
       - watchrules/status
     verbs: [get, patch, update]
+  # Finished CommitRequests are annotated with their time of deletion, and deleted then.
+  - apiGroups: [configbutler.ai]
+    resources: [commitrequests]
+    verbs: [patch, delete]
   # The finalizer that holds a branch until its writes are published.
   - apiGroups: [configbutler.ai]
     resources: [gitbranches]

@@ -66,6 +66,11 @@ impl NamespaceUnion {
         self.every || self.names.contains(namespace)
     }
 
+    /// Returns the namespaces that are listed by name.
+    pub fn names(&self) -> impl Iterator<Item = &Namespace> {
+        self.names.iter()
+    }
+
     /// Says whether the union holds every namespace, also those made later.
     pub fn allows_every(&self) -> bool {
         self.every

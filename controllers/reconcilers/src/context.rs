@@ -27,12 +27,15 @@ use crate::watch_rule::Rule;
 pub(crate) struct Context {
     pub(crate) client: Client,
     pub(crate) stores: Stores,
+    /// Cancelled once every store has its first complete list.
+    pub(crate) stores_ready: tokio_util::sync::CancellationToken,
     pub(crate) fleet: FleetHandle,
     pub(crate) registry: ClaimRegistry,
     pub(crate) event_recorder: EventRecorder,
     pub(crate) wakes: Wakes,
     pub(crate) webhook_paths: WebhookPaths,
     pub(crate) push_notices: PushNotices,
+    pub(crate) request_sources: crate::commit_request::SourceClusters,
     pub(crate) settings: Settings,
     pub(crate) fingerprint_key: FingerprintKeys,
     pub(crate) clock: Arc<dyn branch::Clock>,

@@ -153,7 +153,9 @@ pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> Pendin
             ..
         } => {
             let mut shown: Vec<String> = objects.iter().take(5).map(ToString::to_string).collect();
-            if *count > shown.len() {
+            if *count == 0 {
+                shown.push("no changes".to_owned());
+            } else if *count > shown.len() {
                 shown.push(format!("and {} more", count - shown.len()));
             }
             PendingEvent {

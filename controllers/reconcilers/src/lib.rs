@@ -33,6 +33,7 @@ mod settings;
 mod signing;
 mod status;
 
+mod commit_request;
 mod git_branch;
 mod git_provider;
 mod git_receiver;

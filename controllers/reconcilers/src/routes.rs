@@ -161,6 +161,9 @@ pub(crate) fn git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Wak
     targets
         .map(Wake::GitTarget)
         .chain(branches.map(Wake::GitBranch))
+        .chain(kube_provider::commit_requests::on_git_target(
+            change, stores,
+        ))
         .chain(rules)
         .collect()
 }
@@ -193,6 +196,7 @@ pub(crate) fn namespace(change: &Change<Namespace>, stores: &Stores) -> Vec<Wake
     let rules = watch_rule::watches::on_namespace(&name, stores).into_iter();
     branches
         .map(Wake::GitBranch)
+        .chain(kube_provider::commit_requests::on_namespace(&name, stores))
         .chain(targets.map(Wake::GitTarget))
         .chain(rules)
         .collect()

@@ -21,6 +21,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::claims::{self, ClaimRequests};
+use crate::commit_request;
 use crate::context::{Context, Stores};
 use crate::events::{EventRecorder, EventWriter};
 use crate::fingerprint_key::FingerprintKeys;
@@ -45,6 +46,7 @@ pub struct Reconcilers {
     inboxes: Inboxes,
     questions: ClaimRequests,
     events: EventWriter,
+    request_metrics: commit_request::Metrics,
 }
 
 /// What ends the reconcilers, in two steps with the end of the fleet between them.
@@ -62,6 +64,7 @@ pub struct Stop {
 /// Returns the family that is registered already.
 pub fn describe_metrics(registrar: &mut Registrar) -> Result<(), RegisterError> {
     metrics::DroppedEvents::register(registrar)?;
+    commit_request::Metrics::register(registrar)?;
     metrics::register(registrar, stores().0)
 }
 
@@ -115,6 +118,8 @@ impl Reconcilers {
             wakes,
             webhook_paths: WebhookPaths::default(),
             push_notices: PushNotices::default(),
+            stores_ready: CancellationToken::new(),
+            request_sources: commit_request::SourceClusters::default(),
             settings,
             fingerprint_key: FingerprintKeys::default(),
             clock,
@@ -126,6 +131,7 @@ impl Reconcilers {
             inboxes,
             questions,
             events,
+            request_metrics: commit_request::Metrics::register(registrar)?,
         })
     }
 
@@ -156,6 +162,11 @@ impl Reconcilers {
         ));
         let mut events = JoinSet::new();
         events.spawn(self.events.run(stop.reports.clone()));
+        events.spawn(commit_request::run(
+            Arc::clone(&context),
+            self.request_metrics,
+            stop.clone(),
+        ));
         let ended = tokio::select! { biased;
             () = stop.orders.cancelled() => None,
             ended = tasks.join_next() => ended,
@@ -271,6 +282,7 @@ async fn reconcile_everything(
     if !complete(&context.stores).await || !drop_stray_stores(&context).await {
         return;
     }
+    context.stores_ready.cancel();
     let git_providers = Arc::new(git_provider::GitProviders(Arc::clone(&context)));
     let git_receivers = Arc::new(git_receiver::GitReceivers(Arc::clone(&context)));
     let git_branches = Arc::new(git_branch::GitBranches(Arc::clone(&context)));
@@ -303,7 +315,8 @@ async fn drop_stray_stores(context: &Context) -> bool {
         .is_ok()
 }
 
-/// Waits until every store is complete. Returns `false` when one never will be.
+/// Waits until every store is complete. Returns `false` when one never will be. Only one task may call it: a store
+/// wakes only the last task that waited for it.
 async fn complete(stores: &Stores) -> bool {
     use futures::FutureExt;
     let all = [

@@ -24,17 +24,15 @@ impl fmt::Display for NotBuilt {
     }
 }
 
-const SAVES: &str = "CommitRequests are neither served nor deleted";
 const METRICS_TLS: &str = "metrics are served without TLS";
 const STACKS: &str = "a log line carries the chain of causes instead of a stack trace";
 
 /// Each flag, and what happens instead.
-const TABLE: [NotBuilt; 7] = {
+const TABLE: [NotBuilt; 6] = {
     const fn row(flag: &'static str, instead: &'static str) -> NotBuilt {
         NotBuilt { flag, instead }
     }
     [
-        row("--commit-request-ttl", SAVES),
         row("--metrics-cert-path", METRICS_TLS),
         row("--metrics-cert-name", METRICS_TLS),
         row("--metrics-cert-key", METRICS_TLS),

@@ -1,11 +1,15 @@
 //! Conditions of a status, in the form of Kubernetes and in the form of `policy`.
 
+use crds::conditions::{ConditionType, Reason};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1 as kubernetes;
 use policy::conditions::READY;
 use policy::{Condition, ConditionSet, ConditionStatus};
 
 use crate::convert::times;
 use model::Millis;
+
+/// The longest message that the API server accepts.
+const MAX_MESSAGE_BYTES: usize = 32_768;
 
 /// Merges the decided conditions with those that the status holds.
 pub(crate) fn finish(
@@ -18,6 +22,26 @@ pub(crate) fn finish(
     let now = times::text(now);
     let finished = set.finish(&previous, generation.unwrap_or_default(), &now);
     finished.into_iter().map(to_kubernetes).collect()
+}
+
+/// Builds one condition outside a [`ConditionSet`]. Its time moves only when its status does.
+pub(crate) fn single(
+    (type_, status, reason, message): (ConditionType, ConditionStatus, Reason, &str),
+    published: &[kubernetes::Condition],
+    generation: Option<i64>,
+    now: Millis,
+) -> kubernetes::Condition {
+    let mut published = published.iter();
+    let same = published.find(|one| one.type_ == type_.as_str() && one.status == status.as_str());
+    kubernetes::Condition {
+        type_: type_.as_str().to_owned(),
+        status: status.as_str().to_owned(),
+        reason: reason.as_str().to_owned(),
+        message: message[..message.floor_char_boundary(MAX_MESSAGE_BYTES)].to_owned(),
+        observed_generation: generation,
+        last_transition_time: same
+            .map_or(times::time(now), |same| same.last_transition_time.clone()),
+    }
 }
 
 /// Returns the `Ready` condition of a status.

@@ -125,7 +125,7 @@ fn source_grant(grant: &crd::SourceGrant) -> Option<SourceGrant> {
     })
 }
 
-fn consumers(consumers: &crd::ConsumerNamespaces) -> Option<ConsumerNamespaces> {
+pub(crate) fn consumers(consumers: &crd::ConsumerNamespaces) -> Option<ConsumerNamespaces> {
     match consumers.from {
         NamespacesFrom::Same => Some(ConsumerNamespaces::Same),
         NamespacesFrom::All => Some(ConsumerNamespaces::All),

@@ -2,6 +2,7 @@
 
 mod apply;
 mod audit_facts;
+pub(crate) mod commit_requests;
 mod decide;
 mod kubeconfig;
 mod observe;
@@ -43,11 +44,13 @@ impl Kind for KubeProviders {
                 .fleet
                 .drop_source(&KubeProviderKey::from(place))
                 .await?;
+            commit_requests::stop(&self.0, place);
             return Ok(Next::Forget);
         };
         let mut observed = observe::observe(&self.0, place, object).await?;
         apply::prepare_client(&mut observed, memory).await;
-        let decision = decide::decide(&observed, &self.0.settings);
+        let mut decision = decide::decide(&observed, &self.0.settings);
+        commit_requests::reconcile(&self.0, &observed, &mut decision).await;
         apply::apply(&self.0, &observed, decision, memory).await
     }
 }

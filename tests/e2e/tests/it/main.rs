@@ -40,6 +40,7 @@ mod push_receiver;
 mod record;
 mod recovery;
 mod rivals;
+mod saves;
 mod soak;
 mod sources;
 mod ssh;

@@ -17,6 +17,13 @@ pub(super) fn check<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<(
     say("alice's commit changes exactly one line, and the comments are where they were");
     bobs_object(stage, told)?;
     say("bob's object was placed, edited in one line, and removed with its file");
+    let subject = ["show", "--no-patch", "--format=%s", &told.edited_by_bob];
+    let subject = stage.repository.git(&subject)?;
+    ensure!(
+        subject.trim() == super::save::MESSAGE,
+        "bob's save has another message: {subject}"
+    );
+    say("his edit has the message of his CommitRequest");
     history(stage, told)?;
     say("the history is linear: one commit for each edit, every push a fast-forward");
     if is_attributed(stage) {

@@ -9,6 +9,7 @@ mod existing;
 mod interrupt;
 mod playground;
 mod preflight;
+mod save;
 mod story;
 mod terminal;
 

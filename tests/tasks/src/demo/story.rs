@@ -105,7 +105,11 @@ pub(super) fn tell<C: Cluster>(
     let literal = format!("--from-literal={}", BOBS_EDIT[0].replace(": ", "="));
     let created_by_bob =
         becomes(&|| bob.run(&["create", "configmap", "flags", "-n", TEAM, &literal]))?;
+    say("");
+    say("This time he chooses the commit message, with a CommitRequest.");
+    super::save::request(bob)?;
     let edited_by_bob = becomes(&|| bob.edit("flags", BOBS_EDIT))?;
+    super::save::show(bob)?;
     let deleted_by_bob = becomes(&|| bob.run(&["delete", "configmap", "flags", "-n", TEAM]))?;
     Ok(ShownValue {
         seed,

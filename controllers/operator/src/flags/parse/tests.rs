@@ -227,10 +227,7 @@ fn the_buffer_size_may_come_from_the_environment_and_the_flag_wins() {
 #[test]
 fn a_flag_without_its_feature_says_so_when_it_is_set() {
     let quiet = "--author-attribution=false";
-    let cases = [
-        ("--commit-request-ttl=1h", "--commit-request-ttl"),
-        ("--replica-count=2", "--replica-count"),
-    ];
+    let cases = [("--replica-count=2", "--replica-count")];
     for (word, flag) in cases {
         assert_eq!(accepted(&[quiet, word]).1, [flag]);
     }

@@ -1,0 +1,158 @@
+//! Decides which server owns a request, and whether the GitTarget admits it.
+
+use std::sync::Arc;
+
+use crds::kube_provider::ServeCommitRequests;
+use crds::{CommitRequest, GitTarget, KubeProvider};
+use kube::ResourceExt;
+use policy::grants::admit_source;
+use policy::{ConsumerNamespaces, NamespaceUnion};
+
+use super::Origin;
+use crate::context::{Stores, kube_provider_of};
+use crate::convert::grants;
+use crate::place::NamespacedName;
+
+/// What a server does with a request.
+pub(super) enum Admission {
+    /// It serves the request.
+    Admitted {
+        target: NamespacedName,
+        provider: (NamespacedName, Arc<KubeProvider>),
+    },
+    /// It refuses the request with this message.
+    NotAllowed(String),
+    /// The GitTarget does not exist.
+    TargetNotFound(String),
+    /// The GitTarget's KubeProvider does not exist, so no server owns the request.
+    ProviderNotFound(String),
+    /// Another server owns the request, or none does.
+    NotOwned,
+}
+
+/// Returns the GitTarget that a request names. On a source cluster the namespace has no default.
+pub(super) fn target_of(origin: &Origin, request: &CommitRequest) -> Option<NamespacedName> {
+    let reference = &request.spec.git_target_ref;
+    let own = match origin {
+        Origin::Control => request.namespace()?,
+        Origin::Source(_) => String::new(),
+    };
+    NamespacedName::named(reference.namespace_or(&own), &reference.name)
+}
+
+pub(super) fn admit(stores: &Stores, origin: &Origin, request: &CommitRequest) -> Admission {
+    let reference = &request.spec.git_target_ref;
+    if *origin != Origin::Control && reference.namespace_or("").is_empty() {
+        return Admission::NotOwned;
+    }
+    let Some(name) = NamespacedName::of(request) else {
+        return Admission::NotOwned;
+    };
+    let found = target_of(origin, request)
+        .and_then(|target_name| Some((target_name.find(&stores.git_targets)?, target_name)));
+    let Some((target, target_name)) = found else {
+        let namespace = reference.namespace_or(name.namespace.as_str());
+        return Admission::TargetNotFound(format!(
+            "GitTarget {namespace}/{} does not exist",
+            reference.name
+        ));
+    };
+    let found = kube_provider_of(&target).and_then(|provider_name| {
+        Some((provider_name.find(&stores.kube_providers)?, provider_name))
+    });
+    let Some((provider, provider_name)) = found else {
+        return Admission::ProviderNotFound(format!(
+            "the KubeProvider of GitTarget {target_name} does not exist"
+        ));
+    };
+    let is_in_cluster = provider.spec.secret_ref.is_none();
+    let refusal = match origin {
+        Origin::Control if is_in_cluster => check_consumer(stores, &name, &target_name, &target),
+        Origin::Control if !serves_requests(&provider) => Some(format!(
+            "GitTarget {target_name} mirrors another cluster; set spec.commitRequests on KubeProvider \
+             {provider_name} and create the request on that cluster"
+        )),
+        Origin::Source(own) if *own == provider_name => {
+            let lent = lent_namespaces(stores, &provider_name, &provider, &target_name);
+            check_source(&name, &target_name, &target, &lent)
+        }
+        Origin::Control | Origin::Source(_) => return Admission::NotOwned,
+    };
+    match refusal {
+        Some(message) => Admission::NotAllowed(message),
+        None => Admission::Admitted {
+            target: target_name,
+            provider: (provider_name, provider),
+        },
+    }
+}
+
+/// Says whether a KubeProvider serves the requests of its cluster.
+pub(crate) fn serves_requests(provider: &KubeProvider) -> bool {
+    let mode = provider.spec.commit_requests;
+    mode.is_some_and(|mode| mode != ServeCommitRequests::Ignore)
+}
+
+/// Returns the source namespaces that a KubeProvider lends to a GitTarget.
+pub(crate) fn lent_namespaces(
+    stores: &Stores,
+    provider_name: &NamespacedName,
+    provider: &KubeProvider,
+    target: &NamespacedName,
+) -> NamespaceUnion {
+    let consumer = grants::consumer(target, stores.namespace_of(target).as_deref());
+    let (holder, grants) = grants::of_kube_provider(provider_name, provider);
+    let admission = admit_source(&consumer, &holder, &grants);
+    let scope = admission.admitted();
+    scope
+        .map(|scope| scope.namespaces.clone())
+        .unwrap_or_default()
+}
+
+/// Checks a request on the control cluster; returns the refusal.
+fn check_consumer(
+    stores: &Stores,
+    request: &NamespacedName,
+    target_name: &NamespacedName,
+    target: &GitTarget,
+) -> Option<String> {
+    let admitted = match &target.spec.allowed_commit_requests {
+        None => vec![ConsumerNamespaces::Same],
+        Some(list) => list
+            .iter()
+            .filter_map(|grant| grants::consumers(grant.consumer_namespaces.as_ref()?))
+            .collect(),
+    };
+    let consumer = grants::consumer(request, stores.namespace_of(request).as_deref());
+    let admits = |grant: &ConsumerNamespaces| grant.admits(&consumer, &target_name.namespace);
+    (!admitted.iter().any(admits)).then(|| not_granted(request, target_name, "consumerNamespaces"))
+}
+
+/// Checks a request on a source cluster; returns the refusal.
+fn check_source(
+    request: &NamespacedName,
+    target_name: &NamespacedName,
+    target: &GitTarget,
+    lent: &NamespaceUnion,
+) -> Option<String> {
+    let list = target.spec.allowed_commit_requests.iter().flatten();
+    let mut names = list.flat_map(|grant| grant.source_namespaces.iter().flatten());
+    if !names.any(|name| name == "*" || name == request.namespace.as_str()) {
+        return Some(not_granted(request, target_name, "sourceNamespaces"));
+    }
+    (!lent.allows(&request.namespace)).then(|| {
+        format!(
+            "the KubeProvider does not lend namespace \"{}\" to GitTarget {target_name} in \
+             spec.allowedGitTargets[].sourceNamespaces; create the request in a namespace that the GitTarget mirrors",
+            request.namespace
+        )
+    })
+}
+
+fn not_granted(request: &NamespacedName, target: &NamespacedName, field: &str) -> String {
+    format!(
+        "GitTarget {target} does not admit CommitRequests from namespace \"{}\"; ask its owner for a grant in \
+         spec.allowedCommitRequests[].{field}",
+        request.namespace
+    )
+}

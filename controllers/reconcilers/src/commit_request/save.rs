@@ -1,0 +1,384 @@
+//! Takes one request from its admission to its outcome.
+
+use std::time::Duration;
+
+use branch::save::{Save, SaveStatus, SaveWindow};
+use crds::commit_request::{Attach, CommitRequestStatus, WhenNothingToCommit};
+use crds::conditions::{ConditionType, Reason};
+use crds::duration::GoDuration;
+use crds::{CommitRequest, KubeProvider};
+use fleet::BranchWriter;
+use kube::ResourceExt;
+use kube::api::PostParams;
+use model::{Author, Identity, Millis, TargetKey, TypeId, Uid};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::Origin;
+use super::admission::{self, Admission};
+use super::server::{RETRY_INTERVAL, Server, Verb, has_code, warn_retrying};
+use super::status::{self, Ending};
+use crate::context::git_branch_of;
+use crate::kube_provider::route;
+use crate::place::{self, NamespacedName};
+
+/// How long a request waits for a branch writer, on top of its own timers.
+const SAFETY_MARGIN: Millis = 120_000;
+/// How often a missing GitTarget or branch writer is looked for.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often an old request that this server does not own is checked again.
+const UNOWNED_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What follows a step.
+pub(super) enum Step {
+    /// The request needs nothing more from this server.
+    Done,
+    /// Decide again after this long, or when the request changes.
+    Wait(Duration),
+}
+
+impl Server {
+    /// Decides about a request that is not finished and, if it is admitted, serves it to its end.
+    pub(super) async fn step(
+        &self,
+        request: &CommitRequest,
+        first_seen: Instant,
+    ) -> kube::Result<Step> {
+        let mut request = request.clone();
+        let window = window_of(&request);
+        let deadline = place::created_at(&request).saturating_add(safety_window(window));
+        let is_overdue = self.context.wall() >= deadline;
+        let is_claimed = status::phase(&request).is_some();
+        let attach_timeout = Duration::from_millis(window.attach_timeout);
+        let origin = &self.cluster.origin;
+        let ending = match admission::admit(&self.context.stores, origin, &request) {
+            Admission::Admitted { .. } if is_overdue && !is_claimed => Ending::new(
+                Reason::FinalizeFailed,
+                "the request was not acted on within its safety window; create a new request",
+            ),
+            Admission::Admitted { target, provider } => {
+                let Some(uid) = place::uid(&request) else {
+                    return Ok(Step::Done);
+                };
+                match self.author(&request, &uid, &provider.0, &provider.1).await {
+                    Some(author) => {
+                        let save = save_of(&request, uid, &target, author, is_overdue);
+                        return self.claim_and_follow(request, save, deadline).await;
+                    }
+                    None => Ending::new(
+                        Reason::AuthorUnresolved,
+                        "no audit event names the creator of this request, so nothing was saved; create a new request \
+                         as JSON, and check that the audit policy logs commitrequests",
+                    ),
+                }
+            }
+            Admission::NotAllowed(message) => Ending::new(Reason::NotAllowed, message),
+            Admission::TargetNotFound(message)
+                if !is_claimed && first_seen.elapsed() >= attach_timeout =>
+            {
+                let message =
+                    format!("{message}; check spec.gitTargetRef and create a new request");
+                Ending::new(Reason::GitTargetNotFound, message)
+            }
+            Admission::TargetNotFound(message) if is_claimed && is_overdue => Ending::new(
+                Reason::FinalizeFailed,
+                format!("{message} any more; check the Git log to see whether the save was pushed"),
+            ),
+            Admission::ProviderNotFound(message) if is_overdue && *origin == Origin::Control => {
+                Ending::new(Reason::FinalizeFailed, message)
+            }
+            Admission::NotOwned | Admission::ProviderNotFound(_) if is_overdue => {
+                return Ok(Step::Wait(UNOWNED_INTERVAL));
+            }
+            Admission::NotOwned | Admission::ProviderNotFound(_) | Admission::TargetNotFound(_) => {
+                return Ok(Step::Wait(POLL_INTERVAL));
+            }
+        };
+        match self.write_ending(&mut request, &ending).await {
+            Ok(()) => Ok(Step::Done),
+            Err(error) => wait_if_outdated(error),
+        }
+    }
+
+    /// Returns the request's author; `None` if the cluster sends audit events and none names the creator.
+    async fn author(
+        &self,
+        request: &CommitRequest,
+        uid: &Uid,
+        provider_name: &NamespacedName,
+        provider: &KubeProvider,
+    ) -> Option<Author> {
+        let claim = status::phase(request).and(request.status.as_ref());
+        let recorded = claim.map(|status| status.author.as_deref());
+        let Some(resolver) = &self.context.settings.attribution else {
+            return Some(Author::Operator);
+        };
+        let route = route::of(provider_name, provider).ok();
+        let (Some(route), false) = (route, recorded == Some(None)) else {
+            return Some(Author::Unresolved);
+        };
+        let requests = TypeId::new(crds::GROUP, "commitrequests");
+        let creator = resolver.creator(route.as_str(), &requests, uid).await;
+        if let Some(Some(username)) = recorded {
+            // The status keeps only the username. The fact, while it lasts, has the display name and email too.
+            let creator = creator.filter(|creator| creator.username == username);
+            let creator = creator.unwrap_or_else(|| Identity::named(username));
+            return Some(Author::Actor(creator));
+        }
+        let mut conditions = provider.status.iter().flat_map(|status| &status.conditions);
+        let sends_audit_events = conditions.any(|condition| {
+            condition.type_ == ConditionType::AuditFactsReceived.as_str()
+                && condition.status == "True"
+        }) || matches!(
+            resolver.route_status(route.as_str()),
+            attribution::RouteStatus::Received { .. }
+        );
+        match creator {
+            Some(creator) => Some(Author::Actor(creator)),
+            None => (!sends_audit_events).then_some(Author::Unresolved),
+        }
+    }
+
+    /// Records the author in the first status, and only then involves the branch writer.
+    async fn claim_and_follow(
+        &self,
+        mut request: CommitRequest,
+        save: Save,
+        mut deadline: Millis,
+    ) -> kube::Result<Step> {
+        if self.stopping.is_cancelled() {
+            return Ok(Step::Done);
+        }
+        let _in_flight = self.in_flight.token();
+        let now = self.context.wall();
+        if status::phase(&request).is_some() {
+            // The branch writers of a process that has just started need their time too.
+            deadline = now.saturating_add(safety_window(save.window));
+        } else {
+            let mut claim =
+                status::in_progress(&request, Reason::Saving, "the save has begun", now);
+            if let Author::Actor(identity) = &save.author {
+                claim.author = Some(identity.username.clone());
+            }
+            if let Err(error) = self.write_status(&mut request, claim).await {
+                return wait_if_outdated(error);
+            }
+        }
+        self.follow(&mut request, save, deadline).await;
+        Ok(Step::Done)
+    }
+
+    /// Hands the save to its branch writer, and to that writer's successor if it ends without an outcome. Returns early
+    /// when the process stops: the next one resumes the request.
+    async fn follow(&self, request: &mut CommitRequest, mut save: Save, mut deadline: Millis) {
+        while let Ok(writer) = self.context.fleet.writer_of(&save.target).await {
+            if let Some(writer) = writer
+                && writer.handle.save(save.clone()).await.is_ok()
+            {
+                if self.follow_writer(request, &mut save, &writer).await {
+                    return;
+                }
+                deadline = self
+                    .context
+                    .wall()
+                    .saturating_add(safety_window(save.window));
+            } else if save.resume_only && self.has_git_branch(&save.target) {
+                // The journal may still contain the save, and then it is pushed however late.
+                let message =
+                    "waiting for the branch writer to start; see the GitTarget's conditions";
+                self.report(request, Reason::WaitingForPush, message).await;
+            } else if self.context.wall() < deadline {
+                let message = "the GitTarget has no branch writer yet; see its conditions";
+                if !save.resume_only {
+                    self.report(request, Reason::WaitingForWorker, message)
+                        .await;
+                }
+            } else {
+                let message = "the GitTarget did not start a branch writer within the safety window; fix what its \
+                               conditions report and create a new request";
+                let ending = Ending::new(Reason::FinalizeFailed, message);
+                return self.finish(request, &ending).await;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Reports each phase until the outcome. Returns `false` if the writer ended without one.
+    async fn follow_writer(
+        &self,
+        request: &mut CommitRequest,
+        save: &mut Save,
+        writer: &BranchWriter,
+    ) -> bool {
+        let mut saves = writer.handle.saves();
+        loop {
+            let is_live = saves.is_live();
+            match saves.now().get(&save.uid) {
+                None => {}
+                Some(SaveStatus::WaitingForWindow) => {
+                    let message = "waiting for an edit by this author";
+                    self.report(request, Reason::WaitingForWindow, message)
+                        .await;
+                }
+                Some(SaveStatus::CollectingWindow) => {
+                    save.resume_only = true;
+                    let message = "collecting this author's edits";
+                    self.report(request, Reason::CollectingWindow, message)
+                        .await;
+                }
+                Some(SaveStatus::WaitingForPush { cause }) => {
+                    save.resume_only = true;
+                    let message = match cause {
+                        Some(cause) => format!("the push failed and is retried: {cause}"),
+                        None => "waiting for the push".to_owned(),
+                    };
+                    self.report(request, Reason::WaitingForPush, &message).await;
+                }
+                Some(SaveStatus::Finished(outcome)) => {
+                    self.finish(request, &Ending::of(outcome, &writer.branch))
+                        .await;
+                    // If the writer has ended, its successor forgets the save after a while.
+                    let _ended = writer.handle.forget_save(save.uid.clone()).await;
+                    return true;
+                }
+            }
+            if !is_live {
+                return false;
+            }
+            // The timeout retries a phase that could not be written.
+            let _changed = timeout(RETRY_INTERVAL, saves.changed()).await;
+        }
+    }
+
+    fn has_git_branch(&self, target: &TargetKey) -> bool {
+        let stores = &self.context.stores;
+        let target = NamespacedName::from(target).find(&stores.git_targets);
+        let branch = target.and_then(|target| git_branch_of(&target));
+        branch.is_some_and(|branch| branch.find(&stores.git_branches).is_some())
+    }
+
+    /// Writes a phase. A failure is only logged: the save goes on.
+    async fn report(&self, request: &mut CommitRequest, phase: Reason, message: &str) {
+        for _ in 0..2 {
+            let status = status::in_progress(request, phase, message, self.context.wall());
+            if request.status.as_ref() == Some(&status) {
+                return;
+            }
+            match self.write_status(request, status).await {
+                Ok(()) => return,
+                Err(error) if has_code(&error, 404) => return,
+                Err(error) if has_code(&error, 409) => {
+                    if !matches!(self.refresh(request).await, Ok(true)) {
+                        return;
+                    }
+                }
+                Err(error) => return warn_retrying(request, &error),
+            }
+        }
+    }
+
+    /// Writes the outcome, retrying until it is stored or the request is gone.
+    async fn finish(&self, request: &mut CommitRequest, ending: &Ending) {
+        loop {
+            let retry = match self.write_ending(request, ending).await {
+                Ok(()) => return,
+                Err(error) if has_code(&error, 404) => return,
+                Err(error) if has_code(&error, 409) => self.refresh(request).await,
+                Err(error) => Err(error),
+            };
+            match retry {
+                Ok(true) => {}
+                Ok(false) => return,
+                Err(error) => {
+                    warn_retrying(request, &error);
+                    sleep(RETRY_INTERVAL).await;
+                }
+            }
+        }
+    }
+
+    /// Reads the request again. Returns `false` if it is gone, replaced or finished.
+    async fn refresh(&self, request: &mut CommitRequest) -> kube::Result<bool> {
+        let fresh = self.api(request).get_opt(&request.name_any()).await?;
+        let fresh =
+            fresh.filter(|fresh| fresh.uid() == request.uid() && !status::is_finished(fresh));
+        Ok(fresh.map(|fresh| *request = fresh).is_some())
+    }
+
+    async fn write_ending(&self, request: &mut CommitRequest, ending: &Ending) -> kube::Result<()> {
+        self.stamp(request).await?;
+        let status = status::finished(request, ending, self.context.wall());
+        self.write_status(request, status).await?;
+        let target = admission::target_of(&self.cluster.origin, request);
+        let target =
+            target.filter(|target| target.find(&self.context.stores.git_targets).is_some());
+        self.metrics.count(target.as_ref(), ending.reason);
+        Ok(())
+    }
+
+    /// Replaces the status if the request is still at the version that was read. It is an update and not a patch,
+    /// because that is the one verb that a source cluster has to grant on the status.
+    async fn write_status(
+        &self,
+        request: &mut CommitRequest,
+        status: CommitRequestStatus,
+    ) -> kube::Result<()> {
+        let updated = CommitRequest {
+            status: Some(status),
+            ..request.clone()
+        };
+        let (api, name) = (self.api(request), request.name_any());
+        let written = api
+            .replace_status(&name, &PostParams::default(), &updated)
+            .await;
+        self.note_permission(Verb::UpdateStatus, request, &written)
+            .await;
+        *request = written?;
+        Ok(())
+    }
+}
+
+/// A request that changed or was deleted since it was read is decided again when the watch delivers that.
+fn wait_if_outdated(error: kube::Error) -> kube::Result<Step> {
+    match has_code(&error, 409) || has_code(&error, 404) {
+        true => Ok(Step::Wait(RETRY_INTERVAL)),
+        false => Err(error),
+    }
+}
+
+/// Returns the request's timers. The API server fills in the defaults only when `spec.window` is present.
+fn window_of(request: &CommitRequest) -> SaveWindow {
+    let window = request.spec.window.clone().unwrap_or_default();
+    let millis = |duration: &Option<GoDuration>| duration.as_ref().map(GoDuration::millis);
+    SaveWindow {
+        next: window.attach == Some(Attach::Next),
+        attach_timeout: millis(&window.attach_timeout).unwrap_or(5_000),
+        idle_timeout: millis(&window.idle_timeout),
+        max_duration: millis(&window.max_duration).unwrap_or(2_000),
+    }
+}
+
+fn safety_window(window: SaveWindow) -> Millis {
+    window.attach_timeout + window.max_duration + SAFETY_MARGIN
+}
+
+fn save_of(
+    request: &CommitRequest,
+    uid: Uid,
+    target: &NamespacedName,
+    author: Author,
+    is_overdue: bool,
+) -> Save {
+    let had_window = matches!(
+        status::phase(request),
+        Some(Reason::CollectingWindow | Reason::WaitingForPush)
+    );
+    Save {
+        uid,
+        target: TargetKey::from(target),
+        author,
+        message: request.spec.message.clone(),
+        window: window_of(request),
+        commit_empty: request.spec.when_nothing_to_commit == Some(WhenNothingToCommit::CommitEmpty),
+        resume_only: had_window || is_overdue,
+    }
+}
