@@ -33,6 +33,11 @@
 {{- if and .Values.attribution.enabled (eq .Values.attribution.transport "redis") (not .Values.queue.redis.addr) }}
 {{- fail "attribution.enabled=true needs queue.redis.addr, or attribution.transport=memory" }}
 {{- end }}
+{{- with .Values.servers.audit }}
+{{- if and (include "gitops-reverser.servesAudit" $) (not (hasSuffix (printf ":%d" (int .port)) .bindAddress)) }}
+{{- fail "servers.audit.port must be the port of servers.audit.bindAddress" }}
+{{- end }}
+{{- end }}
 {{- if .Values.quickstart.enabled }}
 {{- include "gitops-reverser.validateQuickstart" . }}
 {{- end }}

@@ -68,13 +68,12 @@ pub(crate) fn weigh<'a>(query: &Query, facts: &[&'a Fact], window: Micros) -> Ev
     if let Some(fact) = identified.iter().find(|fact| is_certain(query, fact)) {
         return Evidence::Found(fact, tier(fact), Strength::Certain);
     }
-    let not_later = |fact: &Fact| fact.started_at <= query.seen_at.saturating_add(TOLERANCE);
     let is_near = |fact: &Fact| {
-        not_later(fact) && query.seen_at.saturating_sub(TOLERANCE) <= fact.finished_at
+        not_later(query, fact) && query.seen_at.saturating_sub(TOLERANCE) <= fact.finished_at
     };
     let unidentified = matching(&|fact| {
         may_concern(query, fact)
-            && not_later(fact)
+            && not_later(query, fact)
             && query.seen_at.saturating_sub(window) <= fact.finished_at
     });
 
@@ -89,7 +88,7 @@ pub(crate) fn weigh<'a>(query: &Query, facts: &[&'a Fact], window: Micros) -> Ev
         }
         return if is_likely(query, first) {
             Evidence::Found(first, tier(first), Strength::Likely)
-        } else if not_later(first) {
+        } else if not_later(query, first) {
             Evidence::Found(first, tier(first), Strength::Weak)
         } else {
             Evidence::Absent
@@ -108,6 +107,11 @@ pub(crate) fn weigh<'a>(query: &Query, facts: &[&'a Fact], window: Micros) -> Ev
         return Evidence::Ambiguous;
     }
     Evidence::Found(found, tier(found), Strength::Weak)
+}
+
+/// Checks that the request did not start after the change was seen.
+fn not_later(query: &Query, fact: &Fact) -> bool {
+    fact.started_at <= query.seen_at.saturating_add(TOLERANCE)
 }
 
 fn wrote_version(query: &Query, fact: &Fact) -> bool {
@@ -168,7 +172,9 @@ fn is_likely(query: &Query, fact: &Fact) -> bool {
             managers.iter().any(|entry| {
                 entry.name == *manager
                     && entry.scale == *scale
-                    && entry.time.map_or(*scale, |time| during.contains(&time))
+                    && entry.time.map_or(*scale && not_later(query, fact), |time| {
+                        during.contains(&time)
+                    })
             })
         }
         (Action::StartDeletion | Action::DeleteCollection { .. }, _) => !query.may_be_write(),

@@ -66,6 +66,8 @@ pub struct Resolver(Arc<Shared>);
 struct Shared {
     settings: Settings,
     metrics: Metrics,
+    /// Has one receiver for each change that waits for its author.
+    waiting: watch::Sender<()>,
     // Held for one lookup or one batch, never across an await.
     state: Mutex<State>,
 }
@@ -94,6 +96,7 @@ impl Resolver {
         Self(Arc::new(Shared {
             settings,
             metrics,
+            waiting: watch::Sender::new(()),
             state: Mutex::new(state),
         }))
     }
@@ -122,6 +125,12 @@ impl Resolver {
         let mut state = self.state();
         state.index.sweep(Instant::now());
         self.report_size(&state);
+    }
+
+    /// Waits until no change waits for its author, at most as long as one that was just seen would.
+    pub async fn drain(&self) {
+        let limit = self.0.settings.grace + SETTLE_TIME;
+        let _expired = tokio::time::timeout(limit, self.0.waiting.closed()).await;
     }
 
     /// Records that an audit request has arrived.
@@ -240,7 +249,9 @@ impl WatchResolver {
         if query.is_removal() {
             *lock(&watch.last_removal) = asked_at;
         }
+        let waiting = watch.resolver.0.waiting.subscribe();
         async move {
+            let _waiting = waiting;
             let mut changed = watch.changed.clone();
             loop {
                 changed.mark_unchanged();

@@ -111,6 +111,20 @@ async fn a_patch_that_changed_nothing_is_never_credited_even_when_its_event_come
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_old_scale_entry_does_not_confirm_a_later_scale_that_changed_nothing() {
+    let mut scaled = object("7");
+    scaled["metadata"]["managedFields"] = json!([{"manager": "ben-tool", "subresource": "scale"}]);
+    for (ms, expected) in [(0, "ben"), (2000, "nobody")] {
+        let mut scale = event("ben", "patch", ms, object("7"));
+        scale["objectRef"]["subresource"] = json!("scale");
+        assert_eq!(
+            author(query(&scaled, false, false), &[scale], &[]).await,
+            expected
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn concurrent_patches_with_the_same_result_name_nobody() {
     let both = [
         event("ann", "patch", 0, object("7")),

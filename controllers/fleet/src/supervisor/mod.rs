@@ -33,6 +33,8 @@ use crate::workers::{BranchSlot, Lookups, SourceSlot, enlist_branch, enlist_sour
 const INBOX_CAPACITY: usize = 64;
 /// How long actors may take to end after the budget, once their conversations were cut off.
 const CUT_OFF: Duration = Duration::from_secs(3);
+/// How long branch writers keep accepting changes from sources that are stopping.
+const SOURCE_STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// What the actors are started with.
 #[derive(Clone)]
@@ -510,6 +512,8 @@ impl Fleet {
         for slot in self.sources.values() {
             slot.cancel.cancel();
         }
+        // A watch that ends passes on the changes that still waited for their author.
+        let _expired = tokio::time::timeout(SOURCE_STOP_TIMEOUT, self.sources_ended()).await;
         for slot in self.branches.values() {
             slot.cancel.cancel();
         }
@@ -528,6 +532,20 @@ impl Fleet {
                 .is_err()
         {
             tracing::warn!("ending with actors that have not finished");
+        }
+    }
+
+    async fn sources_ended(&mut self) {
+        while self
+            .who
+            .values()
+            .any(|key| matches!(key, ActorKey::Source(_)))
+        {
+            let Some(ended) = self.actors.join_next_with_id().await else {
+                return;
+            };
+            self.who
+                .remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
         }
     }
 

@@ -17,6 +17,7 @@ use crate::settings::Settings;
 #[derive(Default)]
 pub(super) struct Attribution {
     tasks: JoinSet<()>,
+    resolver: Option<Resolver>,
     shutdown: CancellationToken,
 }
 
@@ -70,7 +71,8 @@ impl Attribution {
             let serve = audit::serve(bound.into_listener(), tls, endpoint, shutdown);
             running.tasks.spawn(serve);
         }
-        settings.resolver = Some(resolver);
+        settings.resolver = Some(resolver.clone());
+        running.resolver = Some(resolver);
         Ok(running)
     }
 
@@ -80,6 +82,13 @@ impl Attribution {
             None => std::future::pending().await,
             Some(Ok(())) => anyhow!("the audit listener or the fact follower ended unexpectedly"),
             Some(Err(error)) => anyhow!(error).context("author attribution failed"),
+        }
+    }
+
+    /// Lets the changes that wait for their author get it, while watches and listener still run.
+    pub(super) async fn drain(&self) {
+        if let Some(resolver) = &self.resolver {
+            resolver.drain().await;
         }
     }
 

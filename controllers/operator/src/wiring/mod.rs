@@ -69,6 +69,9 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         error = attribution.failed() => Some(error),
         error = election.failed() => Some(error),
     };
+    if failed.is_none() {
+        attribution.drain().await;
+    }
     readiness.shut_down();
     api.deregister().await;
     control.stop().await;

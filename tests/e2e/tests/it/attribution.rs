@@ -416,7 +416,7 @@ mod suite_attribution {
     fn truncated_events_name_the_right_user_or_nobody() {
         let mut setting = setting(ControlPlane::builder());
         let mut audit = AuditSetup::new().unwrap();
-        audit.max_event_bytes = 65_536;
+        audit.max_event_bytes = 32_768;
         let mut stage = audit.prepare(&mut setting).unwrap();
         start_mirror(&mut stage, &setting, &[]);
         let [ann, ben, cem] = ["ann", "ben", "cem"].map(|name| User::named(&stage, name));
@@ -445,6 +445,15 @@ mod suite_attribution {
         let scrape = Scrape::of(stage.metrics_port).unwrap();
         let by = |tier| scrape.sum("attribution_resolutions_total", &[tier]);
         assert!(by("tier=\"name\"") > 0.0 && by("deletecollection_scope") > 0.0);
+
+        // A truncated event waits for the whole grace, and the small one overtakes it. A shutdown lets it finish.
+        ann.create(large("last"), 0);
+        ben.create(json!({"name": "small"}), 0);
+        wait_history(&stage, "the small object", |all| all.len() > 612);
+        stage.stop_operator().unwrap();
+        let changes = history(&stage);
+        let last = changes.iter().find(|change| change.file == "last");
+        assert_eq!(last.unwrap().author, ann.author);
     }
 
     #[test]

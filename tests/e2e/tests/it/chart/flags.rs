@@ -124,6 +124,7 @@ const REACHES: &[(&str, &str, &str)] = &[
         r#""61s""#,
         "--audit-idle-timeout=61s",
     ),
+    ("servers.audit.port", "9445", "--audit-bind-address=:9445"),
     (
         "servers.audit.bindRoutes",
         "true",
@@ -253,7 +254,6 @@ const NO_FLAGS: &[&str] = &[
     "resources",
     "securityContext",
     "servers.api.port",
-    "servers.audit.port",
     "servers.audit.service",
     "servers.audit.tls",
     "servers.healthProbe.port",
