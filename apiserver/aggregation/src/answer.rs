@@ -1,4 +1,4 @@
-//! Turns a request of a known and allowed caller into a response. Pure: time is an argument.
+//! Turns a request of a known and allowed caller into a response. Time is an argument.
 
 use bytes::Bytes;
 use http::header::{
@@ -10,12 +10,14 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use url::form_urlencoded;
 
+use crate::caller::Caller;
+use crate::create::create;
 use crate::discovery;
 use crate::list_options::ListOptions;
 use crate::negotiation::{self, DiscoveryRepresentation, Shape};
 use crate::openapi::{self, Document};
-use crate::reads::{self, ReadRequest};
-use crate::resource::{ApiGroup, Resource, Verb};
+use crate::reads::{self, ReadRequest, Reply};
+use crate::resource::{ApiGroup, Resource, Scope, Verb};
 use crate::route::Route;
 use crate::status::Status;
 
@@ -74,10 +76,12 @@ pub struct Request<'a> {
     pub query: &'a str,
     /// The headers, without those that speak about identity.
     pub headers: &'a HeaderMap,
+    /// The body of a create; empty otherwise.
+    pub body: &'a [u8],
 }
 
 impl Request<'_> {
-    fn accept(&self) -> Option<String> {
+    pub(crate) fn accept(&self) -> Option<String> {
         let values: Vec<&str> = self
             .headers
             .get_all(ACCEPT)
@@ -108,7 +112,7 @@ impl Request<'_> {
         })
     }
 
-    fn parameter(&self, name: &str) -> Option<String> {
+    pub(crate) fn parameter(&self, name: &str) -> Option<String> {
         form_urlencoded::parse(self.query.as_bytes())
             .find(|(key, _)| key == name)
             .map(|(_, value)| value.into_owned())
@@ -124,11 +128,22 @@ pub fn check(
 ) -> Result<ListOptions, Status> {
     match route {
         Route::Unknown => Err(Status::unknown_path()),
+        Route::Collection {
+            resource,
+            namespace,
+        } if request.method == Method::POST && can_create(*resource, namespace.is_some()) => {
+            Ok(ListOptions::default())
+        }
         Route::Collection { resource, .. } => check_read(group, *resource, Verb::List, request),
         Route::Object { resource, .. } => check_read(group, *resource, Verb::Get, request),
         _ if [Method::GET, Method::HEAD].contains(request.method) => Ok(ListOptions::default()),
         _ => Err(Status::method_not_allowed("GET, HEAD")),
     }
+}
+
+fn can_create(resource: &dyn Resource, has_namespace: bool) -> bool {
+    let definition = resource.definition();
+    definition.serves(Verb::Create) && has_namespace == (definition.scope == Scope::Namespaced)
 }
 
 fn check_read(
@@ -137,18 +152,17 @@ fn check_read(
     verb: Verb,
     request: Request<'_>,
 ) -> Result<ListOptions, Status> {
-    if request.method != Method::GET {
-        return Err(Status::method_not_allowed("GET"));
-    }
     let definition = resource.definition();
-    let options = ListOptions::parse(request.query)?;
-    if verb == Verb::List && options.watch {
-        return Err(Status::verb_not_supported(
-            group.name(),
-            definition.plural,
-            "watch",
-        ));
+    if request.method != Method::GET {
+        let creates = definition.serves(Verb::Create);
+        let allowed = if creates { "POST" } else { "GET" };
+        return Err(Status::method_not_allowed(allowed));
     }
+    let options = ListOptions::parse(request.query)?;
+    let verb = match verb {
+        Verb::List if options.watch => Verb::Watch,
+        verb => verb,
+    };
     if !definition.serves(verb) {
         return Err(Status::verb_not_supported(
             group.name(),
@@ -159,13 +173,14 @@ fn check_read(
     Ok(options)
 }
 
-/// Answers everything but health.
-pub fn answer(
+/// Answers everything but health and watches.
+pub async fn answer(
     group: &ApiGroup,
     documents: &Documents,
     route: &Route<'_>,
     request: Request<'_>,
     options: &ListOptions,
+    caller: &Caller,
     now: Timestamp,
 ) -> Result<Response<Bytes>, Status> {
     let accept = request.accept();
@@ -198,25 +213,37 @@ pub fn answer(
         Route::Collection {
             resource,
             namespace,
+        } if request.method == Method::POST => {
+            negotiation::plain(accept)?;
+            let reply = create(group, *resource, namespace.as_deref(), request, caller).await?;
+            let mut response = read_response(*resource, reply, request, options);
+            *response.status_mut() = StatusCode::CREATED;
+            Ok(response)
+        }
+        Route::Collection {
+            resource,
+            namespace,
         } => {
             let representation = negotiation::representation(accept, Shape::List)?;
             let read = ReadRequest {
                 options,
                 representation,
+                caller,
                 now,
             };
-            let value = reads::list(group, *resource, namespace.as_deref(), read)?;
-            Ok(read_response(*resource, &value, request, options))
+            let reply = reads::list(group, *resource, namespace.as_deref(), read).await?;
+            Ok(read_response(*resource, reply, request, options))
         }
         Route::Object { resource, key } => {
             let representation = negotiation::representation(accept, Shape::Object)?;
             let read = ReadRequest {
                 options,
                 representation,
+                caller,
                 now,
             };
-            let value = reads::get(group, *resource, key, read)?;
-            Ok(read_response(*resource, &value, request, options))
+            let reply = reads::get(group, *resource, key, read).await?;
+            Ok(read_response(*resource, reply, request, options))
         }
         // Health is answered before anybody is asked who they are.
         Route::Health(_) | Route::Unknown => Err(Status::unknown_path()),
@@ -305,13 +332,19 @@ fn hashed(
 
 fn read_response(
     resource: &dyn Resource,
-    value: &Value,
+    reply: Reply,
     request: Request<'_>,
     options: &ListOptions,
 ) -> Response<Bytes> {
-    let mut response = json_response(value, options.pretty || request.is_from_a_person());
-    for warning in resource.warnings() {
+    /// Bounds on the headers, which proxies limit.
+    const MAX_WARNINGS: usize = 32;
+    const MAX_LENGTH: usize = 512;
+    let mut response = json_response(&reply.value, options.pretty || request.is_from_a_person());
+    let warnings = resource.warnings().into_iter().chain(reply.warnings);
+    for warning in warnings.take(MAX_WARNINGS) {
         let quoted = warning.replace(['\\', '"'], "'");
+        let quoted = quoted.replace(char::is_control, " ");
+        let quoted: String = quoted.chars().take(MAX_LENGTH).collect();
         if let Ok(value) = HeaderValue::from_bytes(format!("299 - \"{quoted}\"").as_bytes()) {
             response.headers_mut().append(WARNING, value);
         }

@@ -1,19 +1,18 @@
 //! A small generic aggregated API server over published snapshots.
 //!
 //! It answers what the cluster's aggregation layer and `kubectl` ask of an extension server:
-//! authentication through the front proxy, authorization, discovery, OpenAPI, get and list in the
-//! usual representations, health. It deliberately knows no domain: what is served is whatever an
-//! implementation of [`Resource`] publishes. It stores nothing, never calls back into the thing it
-//! shows, and does no I/O while it answers a read, except for the two access questions it asks the
-//! cluster.
+//! authentication through the front proxy, authorization, discovery, OpenAPI, health, and the verbs
+//! get, list, watch and create. It knows no domain and stores nothing: an implementation of
+//! [`Resource`] publishes snapshots, or computes its answers on request.
 //!
-//! Reading order: [`resource`] and [`snapshot`] are what a user of the crate implements and
-//! publishes; [`route`], [`list_options`], [`selector`] and [`negotiation`] turn a request into
-//! values; [`answer`] (with [`reads`], [`table`], [`discovery`], [`openapi`], [`status`]) turns those
-//! values into a response, all of it pure. [`identity`], [`trust`], [`authenticate`] and
-//! [`authorize`] decide who asks and whether they may; [`kube_access`] asks the cluster. [`tls`] and
-//! [`server`] are the shell.
+//! Reading order: [`resource`] and [`snapshot`] (with its [`history`]) are what a user of the crate
+//! implements and publishes; [`route`], [`list_options`], [`selector`] and [`negotiation`] turn a
+//! request into values; [`answer`] (with [`reads`], [`paging`], [`create`], [`table`], [`discovery`],
+//! [`openapi`], [`status`]) and [`watch`] turn those values into a response. [`identity`], [`trust`],
+//! [`authenticate`], [`authorize`] and [`caller`] decide who asks and what they may see;
+//! [`kube_access`] asks the cluster. [`tls`] and [`server`] are the shell.
 
+pub mod history;
 pub mod resource;
 pub mod snapshot;
 
@@ -23,14 +22,19 @@ pub mod route;
 pub mod selector;
 
 pub mod answer;
+pub mod create;
 pub mod discovery;
 pub mod openapi;
+pub mod paging;
 pub mod reads;
 pub mod status;
 pub mod table;
+mod validate;
+pub mod watch;
 
 pub mod authenticate;
 pub mod authorize;
+pub mod caller;
 pub mod identity;
 pub mod trust;
 
@@ -42,6 +46,7 @@ pub mod server;
 pub mod tls;
 
 pub use authorize::{AccessReview, TokenReview};
+pub use caller::{Caller, Permission, Restricted};
 pub use health::Check;
 pub use identity::UserInfo;
 pub use kube_access::KubeAccess;

@@ -1,11 +1,14 @@
 //! The query of a read: parsing, and the rules that hold between its parameters.
 
+use std::time::Duration;
+
 use url::form_urlencoded;
 
+use crate::paging::Continue;
 use crate::selector::{FieldSelector, LabelSelector};
 use crate::status::{Cause, Status};
 
-/// The parsed and validated query of a get or list.
+/// The parsed and validated query of a get, list or watch.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListOptions {
     /// Which labels an object must have.
@@ -16,6 +19,16 @@ pub struct ListOptions {
     pub freshness: Freshness,
     /// Whether a stream of changes is asked for.
     pub watch: bool,
+    /// Whether a watch begins with the existing objects, if the query says.
+    pub initial_events: Option<bool>,
+    /// Whether a watch may send bookmarks.
+    pub bookmarks: bool,
+    /// When a watch ends.
+    pub timeout: Option<Duration>,
+    /// The most objects on one page.
+    pub limit: Option<usize>,
+    /// Where the previous page ended.
+    pub after: Option<Continue>,
     /// How much of each object a table row carries.
     pub include_object: IncludeObject,
     /// Whether the answer is indented for people.
@@ -47,10 +60,7 @@ pub enum IncludeObject {
 }
 
 impl ListOptions {
-    /// Parses a query string. The parameters of a stream are read by [`Self::watch`] only.
-    ///
-    /// `limit` is checked and not used: a server may always return the whole list, and then hands
-    /// out no continue token, so any token presented is a foreign one.
+    /// Parses a query string.
     pub fn parse(query: &str) -> Result<Self, Status> {
         let pairs: Vec<(String, String)> = form_urlencoded::parse(query.as_bytes())
             .into_owned()
@@ -72,14 +82,22 @@ impl ListOptions {
             }
         }
         let watch = truth(present("watch"), get("watch"));
-        if !watch {
+        if watch {
+            check_watch_rules(&get, &present)?;
+        } else {
             check_rules(&get, &present)?;
         }
-        if !watch && !get("continue").is_empty() {
-            return Err(Status::bad_request(
-                "continue key is not valid: this server issued none",
-            ));
-        }
+        let after = match get("continue") {
+            token if watch || token.is_empty() => None,
+            _ if !["", "0"].contains(&get("resourceVersion")) => {
+                return Err(Status::bad_request(
+                    "resourceVersion cannot be used with continue",
+                ));
+            }
+            token => Some(Continue::decode(token)?),
+        };
+        let positive = |name: &str| get(name).parse::<u64>().ok().filter(|number| *number > 0);
+        let flag = |name: &str| truth(present(name), get(name));
         Ok(Self {
             labels: LabelSelector::parse(get("labelSelector"))
                 .map_err(|error| Status::bad_request(error.to_string()))?,
@@ -87,6 +105,11 @@ impl ListOptions {
                 .map_err(|error| Status::bad_request(error.to_string()))?,
             freshness: freshness(get("resourceVersion"), get("resourceVersionMatch"))?,
             watch,
+            initial_events: present("sendInitialEvents").then(|| flag("sendInitialEvents")),
+            bookmarks: flag("allowWatchBookmarks"),
+            timeout: positive("timeoutSeconds").map(Duration::from_secs),
+            limit: positive("limit").and_then(|limit| usize::try_from(limit).ok()),
+            after,
             include_object: include_object(get("includeObject"))?,
             pretty: truth(present("pretty"), get("pretty")),
         })
@@ -123,6 +146,19 @@ fn freshness(version: &str, matching: &str) -> Result<Freshness, Status> {
     } else {
         Freshness::NotOlderThan(number)
     })
+}
+
+fn check_watch_rules<'a>(
+    get: &impl Fn(&str) -> &'a str,
+    present: &impl Fn(&str) -> bool,
+) -> Result<(), Status> {
+    let problem = match (present("sendInitialEvents"), get("resourceVersionMatch")) {
+        (true, "NotOlderThan") | (false, "") => return Ok(()),
+        (true, _) => "sendInitialEvents needs resourceVersionMatch NotOlderThan",
+        (false, _) => "a watch can use resourceVersionMatch only with sendInitialEvents",
+    };
+    let cause = Cause::new("FieldValueForbidden", "resourceVersionMatch", problem);
+    Err(Status::invalid_list_options(vec![cause]))
 }
 
 fn check_rules<'a>(
@@ -181,7 +217,8 @@ mod tests {
     #[test]
     fn queries_of_real_clients_are_read() {
         let options = ListOptions::parse("limit=500").unwrap();
-        assert_eq!(options, ListOptions::default());
+        assert_eq!(options.limit, Some(500));
+        assert_eq!(ListOptions::parse("limit=0"), Ok(ListOptions::default()));
         let options = ListOptions::parse(
             "fieldSelector=metadata.name%3Dx&limit=500&resourceVersion=0&includeObject=Object",
         )
@@ -217,6 +254,8 @@ mod tests {
                 422,
             ),
             ("sendInitialEvents=true", 422),
+            ("watch=true&sendInitialEvents=true", 422),
+            ("watch=true&resourceVersionMatch=NotOlderThan", 422),
         ] {
             assert_eq!(
                 ListOptions::parse(query).unwrap_err().code(),

@@ -1,92 +1,155 @@
-//! Get and list over a snapshot: selecting, the rules of versions, and the representations.
+//! Get and list: selecting, the rules of versions, and the representations.
 
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::list_options::{Freshness, ListOptions};
+use crate::caller::Caller;
+use crate::list_options::{Freshness, IncludeObject, ListOptions};
 use crate::negotiation::{MetaVersion, Representation};
+use crate::paging::{Continue, ListQuery};
 use crate::resource::{ApiGroup, Definition, Resource};
-use crate::snapshot::{Object, ObjectKey, Snapshot, Versioned};
+use crate::snapshot::{Object, ObjectKey, Versioned};
 use crate::status::Status;
 use crate::table::{TableRequest, table};
 
 /// How a read is to be answered.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub struct ReadRequest<'a> {
     /// The query.
     pub options: &'a ListOptions,
     /// The representation that was agreed on.
     pub representation: Representation,
+    /// Who asks.
+    pub caller: &'a Caller,
     /// The time that ages are counted to.
     pub now: Timestamp,
 }
 
+/// The body of an answer and its `Warning` headers.
+#[derive(Debug)]
+pub struct Reply {
+    /// The body.
+    pub value: Value,
+    /// The warnings.
+    pub warnings: Vec<String>,
+}
+
+impl ReadRequest<'_> {
+    /// Reveals restricted content, unless the representation has no bodies anyway.
+    pub(crate) async fn reveal(&self, entries: &mut [Arc<Versioned>]) -> Option<String> {
+        let has_bodies = match self.representation {
+            Representation::Plain => true,
+            Representation::Table(_) => self.options.include_object == IncludeObject::Object,
+            Representation::Partial(_) => false,
+        };
+        if has_bodies {
+            self.caller.reveal(entries).await
+        } else {
+            None
+        }
+    }
+
+    /// Renders one object.
+    pub(crate) fn render(
+        &self,
+        group: &ApiGroup,
+        resource: &dyn Resource,
+        entry: &Versioned,
+    ) -> Value {
+        match self.representation {
+            Representation::Plain => full_object(group, resource.definition(), entry),
+            Representation::Partial(version) => partial_object(entry, version),
+            Representation::Table(version) => {
+                let request = self.as_table(version);
+                table(group, resource, &[entry], entry.revision, request)
+            }
+        }
+    }
+
+    fn as_table(&self, version: MetaVersion) -> TableRequest {
+        TableRequest {
+            version,
+            include_object: self.options.include_object,
+            now: self.now,
+        }
+    }
+}
+
 /// Answers a list.
-pub fn list(
+pub async fn list(
     group: &ApiGroup,
     resource: &dyn Resource,
     namespace: Option<&str>,
     request: ReadRequest<'_>,
-) -> Result<Value, Status> {
-    let definition = resource.definition();
-    check_fields(definition, request.options)?;
-    let snapshot = snapshot_for(resource, request.options.freshness)?;
-    let entries: Vec<&Versioned> = snapshot
-        .in_namespace(namespace)
-        .filter(|entry| selects(resource, &entry.object, request.options))
-        .collect();
-    let revision = snapshot.revision();
-    let metadata = json!({"resourceVersion": revision.to_string()});
-    Ok(match request.representation {
-        Representation::Plain => json!({
-            "kind": format!("{}List", definition.kind),
-            "apiVersion": group.group_version(),
-            "metadata": metadata,
-            "items": entries
-                .iter()
-                .map(|entry| full_object(group, definition, entry))
-                .collect::<Vec<_>>(),
-        }),
-        Representation::Partial(version) => json!({
-            "kind": "PartialObjectMetadataList",
-            "apiVersion": version.api_version(),
-            "metadata": metadata,
-            "items": entries
-                .iter()
-                .map(|entry| partial_object(entry, version))
-                .collect::<Vec<_>>(),
-        }),
-        Representation::Table(version) => table(
-            group,
-            resource,
-            &entries,
-            revision,
-            table_request(version, request),
-        ),
+) -> Result<Reply, Status> {
+    let (definition, options) = (resource.definition(), request.options);
+    check_fields(definition, options)?;
+    let selects = |object: &Object| selects(resource, object, options);
+    let query = ListQuery {
+        namespace,
+        options,
+        selects: &selects,
+    };
+    let mut page = resource.list(query).await?;
+    check_freshness(options.freshness, page.revision)?;
+    page.warnings
+        .extend(request.reveal(&mut page.entries).await);
+    let entries: Vec<&Versioned> = page.entries.iter().map(AsRef::as_ref).collect();
+    let list_of = |kind: String, api_version: String, items: Vec<Value>| {
+        let mut list = json!({"kind": kind, "apiVersion": api_version});
+        list["items"] = Value::Array(items);
+        list
+    };
+    let mut value = match request.representation {
+        Representation::Plain => {
+            let full = |entry: &&Versioned| full_object(group, definition, entry);
+            let items = entries.iter().map(full).collect();
+            let kind = format!("{}List", definition.kind);
+            list_of(kind, group.group_version(), items)
+        }
+        Representation::Partial(version) => {
+            let partial = |entry: &&Versioned| partial_object(entry, version);
+            let items = entries.iter().map(partial).collect();
+            let kind = "PartialObjectMetadataList".to_owned();
+            list_of(kind, version.api_version().to_owned(), items)
+        }
+        Representation::Table(version) => {
+            let request = request.as_table(version);
+            table(group, resource, &entries, page.revision, request)
+        }
+    };
+    value["metadata"] = json!({"resourceVersion": page.revision.to_string()});
+    if let Some(position) = page.next {
+        let revision = Some(page.revision);
+        value["metadata"]["continue"] = json!(Continue { revision, position }.encode());
+    }
+    if let Some(remaining) = page.remaining {
+        value["metadata"]["remainingItemCount"] = json!(remaining);
+    }
+    Ok(Reply {
+        value,
+        warnings: page.warnings,
     })
 }
 
 /// Answers a get.
-pub fn get(
+pub async fn get(
     group: &ApiGroup,
     resource: &dyn Resource,
     key: &ObjectKey,
     request: ReadRequest<'_>,
-) -> Result<Value, Status> {
-    let definition = resource.definition();
-    let snapshot = snapshot_for(resource, request.options.freshness)?;
-    let entry = snapshot
-        .get(key)
-        .ok_or_else(|| Status::object_not_found(group.name(), definition.plural, &key.name))?;
-    Ok(match request.representation {
-        Representation::Plain => full_object(group, definition, entry),
-        Representation::Partial(version) => partial_object(entry, version),
-        Representation::Table(version) => {
-            let request = table_request(version, request);
-            table(group, resource, &[entry], entry.revision, request)
-        }
+) -> Result<Reply, Status> {
+    let (entry, revision) = resource.get(key).await?;
+    check_freshness(request.options.freshness, revision)?;
+    let plural = resource.definition().plural;
+    let entry = entry.ok_or_else(|| Status::object_not_found(group.name(), plural, &key.name))?;
+    let mut entries = [entry];
+    let warning = request.reveal(&mut entries).await;
+    Ok(Reply {
+        value: request.render(group, resource, &entries[0]),
+        warnings: Vec::from_iter(warning),
     })
 }
 
@@ -114,27 +177,17 @@ pub fn partial_object(entry: &Versioned, version: MetaVersion) -> Value {
     })
 }
 
-fn table_request(version: MetaVersion, request: ReadRequest<'_>) -> TableRequest {
-    TableRequest {
-        version,
-        include_object: request.options.include_object,
-        now: request.now,
-    }
-}
-
-fn snapshot_for(resource: &dyn Resource, freshness: Freshness) -> Result<Arc<Snapshot>, Status> {
-    let snapshot = resource.snapshot();
-    let current = snapshot.revision();
+fn check_freshness(freshness: Freshness, served: u64) -> Result<(), Status> {
     match freshness {
-        Freshness::NotOlderThan(wanted) | Freshness::Exact(wanted) if wanted > current => {
-            Err(Status::version_too_large(wanted, current))
+        Freshness::NotOlderThan(wanted) | Freshness::Exact(wanted) if wanted > served => {
+            Err(Status::version_too_large(wanted, served))
         }
-        Freshness::Exact(wanted) if wanted < current => Err(Status::expired(wanted)),
-        Freshness::Any | Freshness::NotOlderThan(_) | Freshness::Exact(_) => Ok(snapshot),
+        Freshness::Exact(wanted) if wanted < served => Err(Status::expired(wanted)),
+        Freshness::Any | Freshness::NotOlderThan(_) | Freshness::Exact(_) => Ok(()),
     }
 }
 
-fn check_fields(definition: &Definition, options: &ListOptions) -> Result<(), Status> {
+pub(crate) fn check_fields(definition: &Definition, options: &ListOptions) -> Result<(), Status> {
     for term in &options.fields.0 {
         let field = term.field.as_str();
         let known = ["metadata.name", "metadata.namespace"].contains(&field)
@@ -148,7 +201,7 @@ fn check_fields(definition: &Definition, options: &ListOptions) -> Result<(), St
     Ok(())
 }
 
-fn selects(resource: &dyn Resource, object: &Object, options: &ListOptions) -> bool {
+pub(crate) fn selects(resource: &dyn Resource, object: &Object, options: &ListOptions) -> bool {
     options.labels.matches(&object.labels)
         && options.fields.matches(|field| match field {
             "metadata.name" => object.key.name.clone(),

@@ -7,24 +7,64 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use jiff::Timestamp;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use crate::snapshot::{Object, Snapshot};
+use crate::paging::{ListQuery, Page, page_of};
+use crate::snapshot::{Object, ObjectKey, Snapshot, Versioned};
+use crate::status::Status;
 
-/// One kind of computed object, served read-only.
+/// An answer that may take a while.
+pub type Answer<'a, T> = BoxFuture<'a, Result<T, Status>>;
+
+/// One kind of computed object.
 ///
-/// Every method must answer from memory at once: a reader waits for it.
+/// A resource either publishes snapshots ([`Self::snapshot`], and [`Self::newer_than`] to be watched)
+/// or computes each answer on request ([`Self::get`], [`Self::list`], [`Self::create`]).
 pub trait Resource: Send + Sync {
     /// Returns the static description; it must not change while the server runs.
     fn definition(&self) -> &Definition;
 
-    /// Is awaited before each authorised read, for a resource that is computed only when somebody reads it.
+    /// Is awaited before a request reads the snapshot, for a resource that publishes only when somebody reads it.
     fn refresh(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }
 
     /// Returns what was last published. The machinery filters, sorts and renders it.
-    fn snapshot(&self) -> Arc<Snapshot>;
+    fn snapshot(&self) -> Arc<Snapshot> {
+        Arc::default()
+    }
+
+    /// Waits until the snapshot has a version above the given one.
+    fn newer_than(&self, _revision: u64) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::pending())
+    }
+
+    /// Returns one object, if it exists, and the version of the state that it was looked for in.
+    fn get<'a>(&'a self, key: &'a ObjectKey) -> Answer<'a, (Option<Arc<Versioned>>, u64)> {
+        Box::pin(async move {
+            self.refresh().await;
+            let snapshot = self.snapshot();
+            Ok((snapshot.get(key).cloned(), snapshot.revision()))
+        })
+    }
+
+    /// Returns one page of a list.
+    fn list<'a>(&'a self, query: ListQuery<'a>) -> Answer<'a, Page> {
+        Box::pin(async move {
+            self.refresh().await;
+            page_of(self.snapshot(), query)
+        })
+    }
+
+    /// Answers a submitted object whose body fits the schema. Must not store or change anything.
+    fn create<'a>(
+        &'a self,
+        _namespace: Option<&'a str>,
+        _name: Option<&'a str>,
+        _body: Map<String, Value>,
+    ) -> Answer<'a, Object> {
+        Box::pin(std::future::ready(Err(Status::method_not_allowed("GET"))))
+    }
 
     /// Returns one table row: a cell for each of [`Definition::columns`], in order. The name column
     /// is added by the machinery. `now` is for ages.
@@ -92,6 +132,10 @@ pub enum Verb {
     Get,
     /// Read a collection.
     List,
+    /// Follow the changes of a collection.
+    Watch,
+    /// Submit an object and get an answer; nothing is stored.
+    Create,
 }
 
 impl Verb {
@@ -100,6 +144,8 @@ impl Verb {
         match self {
             Self::Get => "get",
             Self::List => "list",
+            Self::Watch => "watch",
+            Self::Create => "create",
         }
     }
 }
@@ -184,6 +230,12 @@ impl ApiGroup {
     /// Returns the resources in the order given.
     pub fn resources(&self) -> impl Iterator<Item = &dyn Resource> {
         self.resources.iter().map(AsRef::as_ref)
+    }
+
+    /// Finds a resource for a request that outlives its handler.
+    pub fn shared_resource(&self, plural: &str) -> Option<Arc<dyn Resource>> {
+        let is_it = |resource: &&Arc<dyn Resource>| resource.definition().plural == plural;
+        self.resources.iter().find(is_it).cloned()
     }
 
     /// Finds a resource by its plural name.

@@ -13,6 +13,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::{Map, Value, json};
 use tokio::sync::watch;
 
+use crate::caller::Restricted;
+use crate::history::{Change, History};
+
 /// One computed object, without the parts that follow from its definition and version.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Object {
@@ -32,6 +35,8 @@ pub struct Object {
     pub owners: Vec<OwnerReference>,
     /// Everything beside `apiVersion`, `kind` and `metadata`.
     pub body: Map<String, Value>,
+    /// A fuller body that not every reader may see.
+    pub restricted: Option<Box<Restricted>>,
 }
 
 impl Object {
@@ -46,6 +51,7 @@ impl Object {
             annotations: BTreeMap::new(),
             owners: Vec::new(),
             body,
+            restricted: None,
         }
     }
 
@@ -118,9 +124,10 @@ pub struct Versioned {
 }
 
 /// All objects of one resource at one moment. Immutable.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Snapshot {
     revision: u64,
+    history: History,
     objects: BTreeMap<ObjectKey, Arc<Versioned>>,
 }
 
@@ -139,14 +146,39 @@ impl Snapshot {
     pub fn in_namespace<'a>(
         &'a self,
         namespace: Option<&'a str>,
-    ) -> impl Iterator<Item = &'a Versioned> {
-        self.objects
-            .values()
-            .map(AsRef::as_ref)
-            .filter(move |entry| match namespace {
-                Some(wanted) => entry.object.key.namespace.as_deref() == Some(wanted),
-                None => true,
-            })
+    ) -> impl Iterator<Item = &'a Arc<Versioned>> {
+        self.objects.values().filter(move |entry| match namespace {
+            Some(wanted) => entry.object.key.namespace.as_deref() == Some(wanted),
+            None => true,
+        })
+    }
+
+    /// Returns the changes that followed a version, or `None` if the history does not cover it.
+    pub fn changes_after(
+        &self,
+        revision: u64,
+    ) -> Option<impl DoubleEndedIterator<Item = &Arc<Change>>> {
+        let changes = self.history.after(revision);
+        changes.filter(|_| revision <= self.revision)
+    }
+
+    /// Returns the objects as they were at an earlier version, if the history covers it.
+    pub fn at(&self, revision: u64) -> Option<Self> {
+        let changes = self.changes_after(revision)?;
+        let mut objects = self.objects.clone();
+        for change in changes.rev() {
+            if let Some(after) = &change.after {
+                objects.remove(&after.object.key);
+            }
+            if let Some(before) = &change.before {
+                objects.insert(before.object.key.clone(), Arc::clone(before));
+            }
+        }
+        Some(Self {
+            revision,
+            history: History::starting_at(revision),
+            objects,
+        })
     }
 
     /// Returns the number of objects.
@@ -195,8 +227,10 @@ pub struct SnapshotPublisher {
 impl SnapshotPublisher {
     /// Returns a publisher of an empty snapshot.
     pub fn new(revisions: Arc<Revisions>, now: Timestamp) -> Self {
+        let revision = revisions.next(now);
         let first = Snapshot {
-            revision: revisions.next(now),
+            revision,
+            history: History::starting_at(revision),
             objects: BTreeMap::new(),
         };
         Self {
@@ -214,38 +248,45 @@ impl SnapshotPublisher {
     /// Of two objects with the same key the later one wins.
     pub fn publish(&mut self, objects: Vec<Object>, now: Timestamp) -> bool {
         let previous = self.sender.borrow().clone();
-        let wanted: BTreeMap<ObjectKey, Object> = objects
-            .into_iter()
-            .map(|object| (object.key.clone(), object))
-            .collect();
-        let removed: Vec<&ObjectKey> = previous
-            .objects
-            .keys()
-            .filter(|key| !wanted.contains_key(key))
-            .collect();
-        let mut revision = previous.revision;
-        for _ in removed {
-            revision = self.revisions.next(now);
-        }
-        let mut next = BTreeMap::new();
+        self.replace(previous.objects.keys().cloned(), objects, now)
+    }
+
+    /// Publishes a part of the set: `objects` take the place of those with the `old` keys, and the
+    /// rest stays. Returns whether anything differed.
+    pub fn replace(
+        &mut self,
+        old: impl IntoIterator<Item = ObjectKey>,
+        objects: Vec<Object>,
+        now: Timestamp,
+    ) -> bool {
+        let mut next = self.sender.borrow().clone();
+        let was = next.revision;
+        let mut wanted: BTreeMap<_, _> = old.into_iter().map(|key| (key, None)).collect();
+        wanted.extend(objects.into_iter().map(|one| (one.key.clone(), Some(one))));
         for (key, object) in wanted {
-            let entry = match previous.objects.get(&key) {
-                Some(same) if same.object == object => same.clone(),
-                _ => {
-                    revision = self.revisions.next(now);
-                    Arc::new(Versioned { object, revision })
-                }
+            let before = next.objects.get(&key).cloned();
+            if before.as_ref().map(|entry| &entry.object) == object.as_ref() {
+                continue;
+            }
+            let revision = self.revisions.next(now);
+            let after = object.map(|object| Arc::new(Versioned { object, revision }));
+            let next = Arc::make_mut(&mut next);
+            match &after {
+                Some(after) => next.objects.insert(key, Arc::clone(after)),
+                None => next.objects.remove(&key),
             };
-            next.insert(key, entry);
+            next.revision = revision;
+            next.history.push(Change {
+                revision,
+                before,
+                after,
+            });
         }
-        if revision == previous.revision {
-            return false;
+        let has_changed = next.revision != was;
+        if has_changed {
+            self.sender.send_replace(next);
         }
-        self.sender.send_replace(Arc::new(Snapshot {
-            revision,
-            objects: next,
-        }));
-        true
+        has_changed
     }
 }
 
@@ -257,6 +298,16 @@ impl SnapshotReader {
     /// Returns the last published snapshot. The publisher is never held up.
     pub fn now(&self) -> Arc<Snapshot> {
         self.0.borrow().clone()
+    }
+
+    /// Waits until a snapshot with a version above the given one is published.
+    pub async fn newer_than(&self, revision: u64) {
+        let mut receiver = self.0.clone();
+        let is_newer = |snapshot: &Arc<Snapshot>| snapshot.revision > revision;
+        let has_ended = receiver.wait_for(is_newer).await.is_err();
+        if has_ended {
+            std::future::pending::<()>().await;
+        }
     }
 }
 

@@ -8,11 +8,9 @@ use crate::authorize::Attributes;
 /// A rejection or failure as the API writes it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Status {
-    kind: &'static str,
-    #[serde(rename = "apiVersion")]
-    api_version: &'static str,
-    metadata: Empty,
-    status: &'static str,
+    #[serde(flatten)]
+    constant: &'static Constant,
+    metadata: Metadata,
     message: String,
     reason: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -22,8 +20,20 @@ pub struct Status {
     allow: Option<&'static str>,
 }
 
+/// The fields that every failure has.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Constant {
+    kind: &'static str,
+    api_version: &'static str,
+    status: &'static str,
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-struct Empty {}
+struct Metadata {
+    #[serde(rename = "continue", skip_serializing_if = "Option::is_none")]
+    token: Option<Box<str>>,
+}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -45,17 +55,17 @@ struct Details {
 pub struct Cause {
     reason: &'static str,
     message: String,
-    #[serde(skip_serializing_if = "str::is_empty")]
-    field: &'static str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    field: String,
 }
 
 impl Cause {
     /// Returns a cause that names a field.
-    pub fn new(reason: &'static str, field: &'static str, message: impl Into<String>) -> Self {
+    pub fn new(reason: &'static str, field: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             reason,
             message: message.into(),
-            field,
+            field: field.into(),
         }
     }
 }
@@ -165,17 +175,23 @@ impl Status {
 
     /// The query breaks a rule that holds between its parameters.
     pub fn invalid_list_options(causes: Vec<Cause>) -> Self {
+        Self::invalid("meta.k8s.io", "ListOptions", "", causes)
+    }
+
+    /// A submitted object breaks a rule.
+    pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<Cause>) -> Self {
         let sentences: Vec<String> = causes
             .iter()
             .map(|cause| format!("{}: {}", cause.field, cause.message))
             .collect();
         let message = format!(
-            "ListOptions.meta.k8s.io \"\" is invalid: {}",
+            "{kind}.{group} {name:?} is invalid: {}",
             sentences.join(", ")
         );
         Self::new(422, "Invalid", message).with_details(Details {
-            group: Some("meta.k8s.io".to_owned()),
-            kind: Some("ListOptions".to_owned()),
+            name: (!name.is_empty()).then(|| name.to_owned()),
+            group: Some(group.to_owned()),
+            kind: Some(kind.to_owned()),
             causes,
             ..Details::default()
         })
@@ -197,6 +213,33 @@ impl Status {
             "Expired",
             format!("The resourceVersion {version} is no longer available"),
         )
+    }
+
+    /// The state that a list began with is no longer kept. The token continues on the newest state.
+    pub fn continue_expired(token: String) -> Self {
+        let message = "the continue token has expired; start the list again without it";
+        let token = Some(token.into());
+        Self {
+            metadata: Metadata { token },
+            ..Self::new(410, "Expired", message)
+        }
+    }
+
+    /// The request body has a media type that cannot be read.
+    pub fn unsupported_media_type(given: &str) -> Self {
+        let message = format!("cannot read {given:?}; send application/json or application/yaml");
+        Self::new(415, "UnsupportedMediaType", message)
+    }
+
+    /// The request body is larger than the limit, in bytes.
+    pub fn body_too_large(limit: usize) -> Self {
+        let message = format!("the request body is larger than {limit} bytes");
+        Self::new(413, "RequestEntityTooLarge", message)
+    }
+
+    /// Something that the answer needs is not there at the moment.
+    pub fn unavailable(message: impl Into<String>) -> Self {
+        Self::new(503, "ServiceUnavailable", message)
     }
 
     /// The version asked for is newer than anything known here.
@@ -270,10 +313,12 @@ impl Status {
 
     fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
         Self {
-            kind: "Status",
-            api_version: "v1",
-            metadata: Empty {},
-            status: "Failure",
+            constant: &Constant {
+                kind: "Status",
+                api_version: "v1",
+                status: "Failure",
+            },
+            metadata: Metadata::default(),
             message: message.into(),
             reason,
             details: None,

@@ -10,10 +10,11 @@ mod schema;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
+pub(crate) use schema::object_meta_schema;
 pub use schema::schema_of;
 
 use crate::resource::{ApiGroup, Definition, Scope, Verb};
-use schema::{for_version_2, list_meta_schema, object_meta_schema};
+use schema::{for_version_2, list_meta_schema};
 
 /// A static JSON document with the tag by which clients ask whether it changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -276,6 +277,13 @@ fn paths(group: &ApiGroup, dialect: Dialect) -> Map<String, Value> {
                 paths.insert(format!("{root}/{plural}"), json!({"get": operation}));
             }
         }
+        if definition.serves(Verb::Create) {
+            let item = paths.entry(base.clone()).or_insert_with(|| json!({}));
+            item["post"] = write_operation(group, definition, dialect, "post", infix);
+            item["parameters"] = json!(parameters);
+            // kubectl leaves validation to the server only if it finds `fieldValidation` on a patch.
+            item["patch"] = write_operation(group, definition, dialect, "patch", infix);
+        }
         if definition.serves(Verb::Get) {
             let mut parameters = parameters;
             parameters.insert(0, name(definition.kind));
@@ -297,18 +305,34 @@ fn list_operation(
     suffix: &str,
 ) -> Value {
     let schema = dialect.reference(&format!("{}.{}List", prefix(group), definition.kind));
-    let parameters = [
+    let of_list = [
         ("labelSelector", "string", "Restricts the list by labels."),
         ("fieldSelector", "string", "Restricts the list by fields."),
-        ("limit", "integer", "Accepted; the list is always complete."),
+        ("limit", "integer", "The most objects on one page."),
+        ("continue", "string", "The token from the previous page."),
         ("resourceVersion", "string", "How new the list must be."),
         (
             "resourceVersionMatch",
             "string",
             "How resourceVersion is compared.",
         ),
-    ]
-    .map(|(name, kind, text)| dialect.parameter(name, "query", kind, text));
+    ];
+    let of_watch = [
+        ("watch", "boolean", "Streams changes instead of listing."),
+        ("allowWatchBookmarks", "boolean", "Allows BOOKMARK events."),
+        (
+            "sendInitialEvents",
+            "boolean",
+            "Begins a watch with the existing objects.",
+        ),
+        ("timeoutSeconds", "integer", "When the watch ends."),
+    ];
+    let of_watch = of_watch.iter().filter(|_| definition.serves(Verb::Watch));
+    let parameters: Vec<Value> = of_list
+        .iter()
+        .chain(of_watch)
+        .map(|(name, kind, text)| dialect.parameter(name, "query", kind, text))
+        .collect();
     let mut operation = operation(group, definition, dialect, "list", schema);
     operation["description"] = json!(format!("Lists objects of kind {}.", definition.kind));
     operation["operationId"] = json!(format!(
@@ -316,6 +340,46 @@ fn list_operation(
         operation_id(group, "list", infix, definition.kind),
         suffix
     ));
+    operation["parameters"] = json!(parameters);
+    operation
+}
+
+fn write_operation(
+    group: &ApiGroup,
+    definition: &Definition,
+    dialect: Dialect,
+    action: &str,
+    infix: &str,
+) -> Value {
+    let schema = dialect.reference(&format!("{}.{}", prefix(group), definition.kind));
+    let mut parameters = [
+        ("dryRun", "Accepted; nothing is stored in any case."),
+        (
+            "fieldValidation",
+            "What unknown and duplicate fields lead to: Strict, Warn or Ignore.",
+        ),
+    ]
+    .map(|(name, text)| dialect.parameter(name, "query", "string", text))
+    .to_vec();
+    let mut operation = operation(group, definition, dialect, action, schema.clone());
+    let verb = if action == "post" {
+        operation["description"] = json!(format!("Answers a {}.", definition.kind));
+        operation["responses"] = json!({"201": operation["responses"]["200"]});
+        match dialect {
+            Dialect::Version2 => parameters
+                .push(json!({"name": "body", "in": "body", "required": true, "schema": schema})),
+            Dialect::Version3 => {
+                let content = json!({"application/json": {"schema": schema}});
+                operation["requestBody"] = json!({"required": true, "content": content});
+            }
+        }
+        "create"
+    } else {
+        operation["description"] =
+            json!("Not served. It tells clients that the server validates fields.");
+        action
+    };
+    operation["operationId"] = json!(operation_id(group, verb, infix, definition.kind));
     operation["parameters"] = json!(parameters);
     operation
 }

@@ -22,7 +22,7 @@ pub fn schema_of<T: JsonSchema>() -> Value {
     schema
 }
 
-pub(super) fn object_meta_schema() -> Value {
+pub(crate) fn object_meta_schema() -> Value {
     schema_of::<ObjectMeta>()
 }
 

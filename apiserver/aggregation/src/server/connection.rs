@@ -4,10 +4,10 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_body_util::Full;
-use hyper::service::service_fn;
+use http_body_util::BodyExt as _;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
+use hyper_util::service::TowerToHyperService;
 use rustls::ServerConfig;
 use rustls_pki_types::CertificateDer;
 use tokio::net::{TcpListener, TcpStream};
@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::ApiServer;
 use super::activity::Activity;
+use super::body;
 
 /// A person in some hundred directory groups arrives as some hundred headers.
 const MAX_HEADERS: usize = 4096;
@@ -136,16 +137,22 @@ async fn serve(server: Arc<ApiServer>, stream: TlsStream<TcpStream>, stop: Cance
         .unwrap_or_default();
     let activity = Arc::new(Activity::new());
     let service_activity = activity.clone();
-    let service = service_fn(move |request: http::Request<hyper::body::Incoming>| {
-        let (server, chain) = (server.clone(), chain.clone());
+    let service_stop = stop.clone();
+    let service = tower::service_fn(move |request: http::Request<hyper::body::Incoming>| {
+        let (server, chain, stop) = (server.clone(), chain.clone(), service_stop.clone());
         let under_way = service_activity.clone().begin();
         async move {
-            let (head, _body) = request.into_parts();
-            let response = server.handle(&chain, head).await.map(Full::new);
-            drop(under_way);
-            Ok::<_, Infallible>(response)
+            let response = server.handle(&chain, request, &stop).await;
+            // The request is under way until its body has been sent, which for a watch is long.
+            Ok::<_, Infallible>(response.map(|body| {
+                body.map_err(move |never| {
+                    let _held = &under_way;
+                    never
+                })
+            }))
         }
     });
+    let service = TowerToHyperService::new(body::compressed(service));
     let connection = builder.serve_connection(TokioIo::new(stream), service);
     let mut connection = std::pin::pin!(connection);
     let mut ending = false;

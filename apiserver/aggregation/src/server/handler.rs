@@ -1,25 +1,33 @@
 //! One request: who asks, whether they may, what the answer is.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use http::header::{HeaderMap, HeaderName};
 use http::request::Parts as Head;
 use http::{Method, Response};
+use hyper::body::Incoming;
 use jiff::Timestamp;
 use rustls_pki_types::{CertificateDer, UnixTime};
+use tokio_util::sync::CancellationToken;
 
 use super::ApiServer;
+use super::body::{self, Body};
 use crate::answer::{self, Request};
 use crate::authenticate::{
     Authentication, CredentialError, Presented, authenticate, strip_identity,
 };
 use crate::authorize::{Attributes, Decision, ResourceAttributes, decide_locally};
+use crate::caller::Caller;
 use crate::health::{self, Check};
 use crate::identity::{MASTERS, UserInfo};
 use crate::list_options::ListOptions;
+use crate::negotiation::{self, Shape};
+use crate::resource::Verb;
 use crate::route::{HealthPath, Route};
 use crate::status::Status;
+use crate::watch::{Watch, WatchRequest};
 
 const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 /// Seconds between two log lines about refused credentials.
@@ -30,22 +38,25 @@ impl ApiServer {
     pub(super) async fn handle(
         &self,
         chain: &[CertificateDer<'static>],
-        mut head: Head,
-    ) -> Response<Bytes> {
+        request: http::Request<Incoming>,
+        stop: &CancellationToken,
+    ) -> Response<Body> {
+        let (mut head, body) = request.into_parts();
         let path = head.uri.path().to_owned();
         let query = head.uri.query().unwrap_or_default().to_owned();
         let route = Route::parse(&self.group, &path);
         if let Route::Health(asked) = &route {
-            return self.health(*asked, &path, &query, &head.method);
+            return body::whole(self.health(*asked, &path, &query, &head.method));
         }
         let audit_id = head.headers.get(AUDIT_ID).cloned();
         let pretty = query.contains("pretty=true");
         let answered = tokio::time::timeout(
             self.limits.answer,
-            self.decide(chain, &mut head, &route, &query),
+            self.decide(chain, &mut head, &route, &query, body, stop),
         );
         let outcome = answered.await.unwrap_or_else(|_| Err(Status::timed_out()));
-        let mut response = outcome.unwrap_or_else(|status| answer::rejection(&status, pretty));
+        let mut response =
+            outcome.unwrap_or_else(|status| body::whole(answer::rejection(&status, pretty)));
         tracing::debug!(
             method = %head.method, path, code = response.status().as_u16(),
             audit_id = audit_id.as_ref().and_then(|id| id.to_str().ok()), "answered"
@@ -62,22 +73,54 @@ impl ApiServer {
         head: &mut Head,
         route: &Route<'_>,
         query: &str,
-    ) -> Result<Response<Bytes>, Status> {
+        body: Incoming,
+        stop: &CancellationToken,
+    ) -> Result<Response<Body>, Status> {
         let user = self.identify(chain, &mut head.headers).await?;
         let request = Request {
             method: &head.method,
             query,
             headers: &head.headers,
+            body: &[],
         };
         let options = answer::check(&self.group, route, request)?;
         let attributes = self.attributes(head, route, &options);
         let _place = self.place(&user, route)?;
         self.authorize(&user, &attributes).await?;
-        if let Route::Collection { resource, .. } | Route::Object { resource, .. } = route {
-            resource.refresh().await;
+        let access = Arc::clone(&self.access);
+        let caller = Caller { user, access };
+        if let Route::Collection {
+            resource,
+            namespace,
+        } = route
+            && options.watch
+        {
+            let resource = self.group.shared_resource(resource.definition().plural);
+            let accept = request.accept();
+            let watch = WatchRequest {
+                group: self.group.clone(),
+                resource: resource.ok_or_else(Status::unknown_path)?,
+                namespace: namespace.clone(),
+                options,
+                representation: negotiation::representation(accept.as_deref(), Shape::Object)?,
+                caller,
+                stop: stop.clone(),
+            };
+            let place = Arc::clone(&self.watches).try_acquire_owned();
+            let place = place.map_err(|_| Status::too_many_requests())?;
+            return Ok(body::stream(Watch::open(watch).await?, place));
         }
-        let now = Timestamp::now();
-        answer::answer(&self.group, &self.documents, route, request, &options, now)
+        let body = match head.method {
+            Method::POST => body::read(body).await?,
+            _ => Bytes::new(),
+        };
+        let request = Request {
+            body: &body,
+            ..request
+        };
+        let (group, documents, now) = (&self.group, &self.documents, Timestamp::now());
+        let answer = answer::answer(group, documents, route, request, &options, &caller, now);
+        answer.await.map(body::whole)
     }
 
     /// Finds out who asks, and takes everything about identity out of the headers.
@@ -116,7 +159,12 @@ impl ApiServer {
 
     fn attributes(&self, head: &Head, route: &Route<'_>, options: &ListOptions) -> Attributes {
         match ResourceAttributes::of_read(&self.group, route, options) {
-            Some(resource) => Attributes::Resource(Box::new(resource)),
+            Some(mut resource) => {
+                if head.method == Method::POST {
+                    resource.verb = Verb::Create.as_str();
+                }
+                Attributes::Resource(Box::new(resource))
+            }
             None => {
                 let verb = if head.method == Method::HEAD {
                     "head"

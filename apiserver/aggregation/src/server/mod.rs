@@ -4,6 +4,7 @@
 //! [`connection`] accepts, shakes hands and drains.
 
 mod activity;
+mod body;
 mod connection;
 mod handler;
 
@@ -49,6 +50,8 @@ pub struct Limits {
     pub direct_access: bool,
     /// Reads answered at the same time; more are refused and told to come back.
     pub requests: usize,
+    /// Watches that are open at the same time; more are refused and told to come back.
+    pub watches: usize,
     /// Connections at the same time; more wait to be accepted.
     pub connections: usize,
     /// The time for one answer.
@@ -64,8 +67,9 @@ impl Limits {
     pub const STANDARD: Self = Self {
         direct_access: true,
         requests: 200,
+        watches: 1000,
         connections: 1024,
-        answer: Duration::from_secs(10),
+        answer: Duration::from_secs(50),
         handshake: Duration::from_secs(10),
         drain: Duration::from_secs(30),
     };
@@ -90,6 +94,7 @@ pub struct ApiServer {
     leaving: CancellationToken,
     limits: Limits,
     in_flight: Semaphore,
+    watches: Arc<Semaphore>,
     // When a refused credential was last logged, so that a stranger cannot fill the log.
     last_rejection_logged: AtomicU64,
 }
@@ -106,6 +111,7 @@ impl ApiServer {
             tokens: parts.tokens,
             leaving: parts.leaving,
             in_flight: Semaphore::new(parts.limits.requests),
+            watches: Arc::new(Semaphore::new(parts.limits.watches)),
             limits: parts.limits,
             last_rejection_logged: AtomicU64::new(0),
         }

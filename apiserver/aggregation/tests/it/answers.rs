@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response};
 use serde_json::{Value, json};
 
-use crate::widgets::{group, now};
+use crate::widgets::{caller, group, now};
 
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json";
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
@@ -32,9 +32,22 @@ fn send(method: &Method, target: &str, sent: &[(&str, &str)]) -> Response<Bytes>
         method,
         query,
         headers: &headers,
+        body: &[],
     };
     check(&group, &route, request)
-        .and_then(|options| answer(&group, &documents, &route, request, &options, now()))
+        .and_then(|options| {
+            let caller = caller("jane");
+            let answer = answer(
+                &group,
+                &documents,
+                &route,
+                request,
+                &options,
+                &caller,
+                now(),
+            );
+            futures::executor::block_on(answer)
+        })
         .unwrap_or_else(|status| rejection(&status, false))
 }
 
@@ -90,7 +103,7 @@ fn lists_select_and_keep_their_order() {
             "/apis/example.test/v1/namespaces/none/widgets".to_owned(),
             &[],
         ),
-        (format!("{WIDGETS}?limit=1"), &["b", "a", "b"]),
+        (format!("{WIDGETS}?limit=3"), &["b", "a", "b"]),
         (format!("{WIDGETS}?labelSelector=team%3Dblue"), &["b"]),
         (
             format!("{WIDGETS}?labelSelector=team%20notin%20(blue)"),
@@ -424,6 +437,7 @@ fn a_list_by_name_is_judged_as_one_object() {
             method: &Method::GET,
             query,
             headers: &headers,
+            body: &[],
         };
         let options = check(&group, &route, request).unwrap();
         let attributes = ResourceAttributes::of_read(&group, &route, &options).unwrap();

@@ -11,4 +11,5 @@ mod authentication;
 mod authority;
 mod documents;
 mod loopback;
+mod verbs;
 mod widgets;

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use aggregation::authorize::{Attributes, Decision, ReviewError};
 use aggregation::openapi::schema_of;
 use aggregation::table::age;
 use aggregation::{
-    ApiGroup, Column, ColumnType, Definition, Object, ObjectKey, Resource, Revisions, Scope,
-    Snapshot, SnapshotPublisher, SnapshotReader, Verb,
+    AccessReview, ApiGroup, Caller, Column, ColumnType, Definition, Object, ObjectKey, Resource,
+    Revisions, Scope, Snapshot, SnapshotPublisher, SnapshotReader, UserInfo, Verb,
 };
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde_json::{Value, json};
@@ -147,7 +149,7 @@ pub(crate) fn group() -> ApiGroup {
     )
 }
 
-fn widget_definition() -> Definition {
+pub(crate) fn widget_definition() -> Definition {
     const fn column(
         name: &'static str,
         column_type: ColumnType,
@@ -200,4 +202,31 @@ fn rack_definition() -> Definition {
         selectable_fields: &[],
         schema: schema_of::<RackBody>(),
     }
+}
+
+/// Everybody may do everything with the object that has their name, and nothing else.
+struct OwnName;
+
+impl AccessReview for OwnName {
+    fn review<'a>(
+        &'a self,
+        user: &'a UserInfo,
+        attributes: &'a Attributes,
+    ) -> BoxFuture<'a, Result<Decision, ReviewError>> {
+        Box::pin(std::future::ready(Ok(match attributes {
+            Attributes::Resource(asked) if asked.name.as_ref() == Some(&user.name) => {
+                Decision::Allowed
+            }
+            _ => Decision::Denied(String::new()),
+        })))
+    }
+}
+
+pub(crate) fn caller(name: &str) -> Caller {
+    let user = UserInfo {
+        name: name.to_owned(),
+        ..UserInfo::default()
+    };
+    let access = Arc::new(OwnName);
+    Caller { user, access }
 }

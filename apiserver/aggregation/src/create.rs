@@ -1,0 +1,122 @@
+//! Create, for resources that answer a question and store nothing.
+
+use std::sync::Arc;
+
+use http::header::CONTENT_TYPE;
+use serde_json::{Map, Value};
+
+use crate::answer::Request;
+use crate::caller::Caller;
+use crate::openapi::object_meta_schema;
+use crate::reads::{Reply, full_object};
+use crate::resource::{ApiGroup, Resource};
+use crate::snapshot::Versioned;
+use crate::status::Status;
+use crate::validate::{self, Findings};
+
+/// The largest request body, as in the Kubernetes API server.
+pub const MAX_BODY: usize = 3 << 20;
+
+/// How many unknown fields are named in an answer.
+const MAX_NAMED: usize = 20;
+
+/// Checks the submitted object and returns what the resource answers.
+pub async fn create(
+    group: &ApiGroup,
+    resource: &dyn Resource,
+    namespace: Option<&str>,
+    request: Request<'_>,
+    caller: &Caller,
+) -> Result<Reply, Status> {
+    let definition = resource.definition();
+    // Nothing is ever stored, so a dry run gets the same answer.
+    if let Some(other) = request.parameter("dryRun").filter(|value| value != "All") {
+        let message = format!("dryRun has the value {other:?}; the only supported value is All");
+        return Err(Status::bad_request(message));
+    }
+    let (mut body, mut findings) = decode(request)?;
+    expect(
+        "apiVersion",
+        body.remove("apiVersion"),
+        &group.group_version(),
+    )?;
+    expect("kind", body.remove("kind"), definition.kind)?;
+    let metadata = body.remove("metadata").unwrap_or_default();
+    let submitted_namespace = metadata.get("namespace").cloned();
+    let expected_namespace = namespace.unwrap_or_default();
+    expect(
+        "metadata.namespace",
+        submitted_namespace,
+        expected_namespace,
+    )?;
+    validate::value(&metadata, &object_meta_schema(), "metadata", &mut findings);
+    validate::fields(&body, &definition.schema, "", &mut findings);
+
+    findings.ignorable.truncate(MAX_NAMED);
+    let mut warnings = match request.parameter("fieldValidation").as_deref() {
+        Some("Strict") if !findings.ignorable.is_empty() => {
+            let message = format!("strict decoding error: {}", findings.ignorable.join(", "));
+            return Err(Status::bad_request(message));
+        }
+        Some("Strict" | "Ignore") => Vec::new(),
+        None | Some("" | "Warn") => findings.ignorable,
+        Some(other) => {
+            return Err(Status::bad_request(format!(
+                "fieldValidation has the value {other:?}; use Strict, Warn or Ignore"
+            )));
+        }
+    };
+    let name = metadata["name"].as_str().filter(|name| !name.is_empty());
+    if !findings.invalid.is_empty() {
+        let (kind, name) = (definition.kind, name.unwrap_or_default());
+        return Err(Status::invalid(group.name(), kind, name, findings.invalid));
+    }
+
+    let object = resource.create(namespace, name, body).await?;
+    let mut entries = [Arc::new(Versioned {
+        object,
+        revision: 0,
+    })];
+    warnings.extend(caller.reveal(&mut entries).await);
+    let mut value = full_object(group, definition, &entries[0]);
+    if let Some(metadata) = value["metadata"].as_object_mut() {
+        metadata.remove("resourceVersion");
+        metadata.remove("uid");
+    }
+    Ok(Reply { value, warnings })
+}
+
+fn decode(request: Request<'_>) -> Result<(Map<String, Value>, Findings), Status> {
+    let content_type = request.headers.get(CONTENT_TYPE);
+    let content_type = content_type.map_or("", |value| value.to_str().unwrap_or("?"));
+    let unreadable = |error: &dyn std::fmt::Display| {
+        Status::bad_request(format!("the request body is not an object: {error}"))
+    };
+    let mut findings = Findings::default();
+    let body = match content_type.split(';').next().unwrap_or_default().trim() {
+        "" | "application/json" => {
+            let mut json = serde_json::Deserializer::from_slice(request.body);
+            validate::duplicates(&mut json, &mut findings).map_err(|error| unreadable(&error))?;
+            serde_json::from_slice(request.body).map_err(|error| unreadable(&error))?
+        }
+        "application/yaml" => {
+            let yaml = serde_yaml::Deserializer::from_slice(request.body);
+            validate::duplicates(yaml, &mut findings).map_err(|error| unreadable(&error))?;
+            serde_yaml::from_slice(request.body).map_err(|error| unreadable(&error))?
+        }
+        other => return Err(Status::unsupported_media_type(other)),
+    };
+    Ok((body, findings))
+}
+
+/// A field that the URL already decides may be left out, but must not say something else.
+fn expect(field: &str, submitted: Option<Value>, expected: &str) -> Result<(), Status> {
+    match submitted {
+        Some(value) if !value.is_null() && value != "" && value != expected => {
+            Err(Status::bad_request(format!(
+                "{field} of the object is {value}, but the URL is for {expected:?}"
+            )))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
