@@ -53,6 +53,8 @@ struct Spec {
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Status {
+    /// Ready says that publishing works, and Published that every accepted change has been pushed.
+    conditions: Vec<Condition>,
     /// True when nothing stands in the way of publishing.
     ready: bool,
     /// Why it is not ready: Unreachable, Credential, PushRefused, ParentMissing, Contended, Store, Signing,
@@ -100,6 +102,20 @@ struct Status {
     last_push: Option<LastPush>,
     /// The targets that write the branch.
     targets: Vec<Target>,
+}
+
+/// One condition, for kubectl wait.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Condition {
+    /// Ready or Published.
+    #[serde(rename = "type")]
+    type_: &'static str,
+    /// True, False or Unknown.
+    status: &'static str,
+    /// Why, in one word.
+    reason: String,
+    /// Why, in a sentence.
+    message: String,
 }
 
 /// The open commit window.
@@ -240,6 +256,10 @@ impl Resource for BranchStatuses {
         self.views.branch_statuses.now()
     }
 
+    fn newer_than(&self, revision: u64) -> BoxFuture<'_, ()> {
+        Box::pin(self.views.follow(&self.views.branch_statuses, revision))
+    }
+
     fn cells(&self, object: &Object, now: Timestamp) -> Vec<Value> {
         let status = object.body.get("status").unwrap_or(&Value::Null);
         let spec = object.body.get("spec").unwrap_or(&Value::Null);
@@ -293,7 +313,7 @@ fn definition() -> Definition {
         short_names: &["brs"],
         categories: &["gitops"],
         scope: Scope::Namespaced,
-        verbs: &[Verb::Get, Verb::List],
+        verbs: &[Verb::Get, Verb::List, Verb::Watch],
         description: "BranchStatus shows one GitBranch as its writer sees it at this moment; it is computed, not stored.",
         columns: COLUMNS,
         selectable_fields: &["spec.branch", "spec.repository", "status.reason"],
@@ -319,11 +339,7 @@ pub(crate) fn project(key: &GitBranchKey, entry: &BranchEntry, view: &BranchView
         &uuid::Uuid::NAMESPACE_OID,
         format!("BranchStatus/{}", entry.uid).as_bytes(),
     );
-    let mut object = Object::new(
-        ObjectKey::namespaced(key.namespace.as_str(), key.name.as_str()),
-        uid.to_string(),
-        body,
-    );
+    let mut object = Object::new(key_of(key), uid.to_string(), body);
     object.created = Some(timestamp(entry.created_at));
     object.labels.insert(
         "velero.io/exclude-from-backup".to_owned(),
@@ -332,10 +348,50 @@ pub(crate) fn project(key: &GitBranchKey, entry: &BranchEntry, view: &BranchView
     object
 }
 
+pub(crate) fn key_of(key: &GitBranchKey) -> ObjectKey {
+    ObjectKey::namespaced(key.namespace.as_str(), key.name.as_str())
+}
+
+fn conditions(view: &BranchView, status: &Status) -> Vec<Condition> {
+    let condition = |type_, status, reason: &str, message: &str| Condition {
+        type_,
+        status,
+        reason: reason.to_owned(),
+        message: message.to_owned(),
+    };
+    let not_checked = |type_| {
+        let message = "the branch has not been read yet";
+        condition(type_, "Unknown", "NotChecked", message)
+    };
+    let ready = match &status.reason {
+        Some(reason) => {
+            let message = status.message.as_deref().unwrap_or_default();
+            condition("Ready", "False", reason, message)
+        }
+        None if view.base.is_none() => not_checked("Ready"),
+        None => condition("Ready", "True", "Succeeded", "the branch can be written"),
+    };
+    let published = if view.window.is_some() || !view.pending.is_empty() || view.queued > 0 {
+        let message = "accepted changes have not been pushed yet";
+        condition("Published", "False", "Pending", message)
+    } else if view.base.is_none() {
+        not_checked("Published")
+    } else if status.targets.iter().any(|target| target.refused_count > 0) {
+        let message =
+            "nothing waits to be pushed, but some changes are refused; see kubectl get refusal";
+        condition("Published", "True", "NothingPending", message)
+    } else {
+        let message = "nothing waits to be pushed";
+        condition("Published", "True", "NothingPending", message)
+    };
+    vec![ready, published]
+}
+
 fn status(view: &BranchView) -> Status {
     let in_window = view.window.as_ref().map_or(0, |window| window.entries);
     let waiting: usize = view.pending.iter().map(|write| write.objects).sum();
     let mut status = Status {
+        conditions: Vec::new(),
         ready: true,
         reason: None,
         message: None,
@@ -411,6 +467,7 @@ fn status(view: &BranchView) -> Status {
             text(since)
         ));
     }
+    status.conditions = conditions(view, &status);
     status
 }
 

@@ -1,17 +1,31 @@
-//! The virtual kinds of `views.configbutler.ai/v1alpha1`, computed from the notice board.
+//! The virtual kinds of `views.configbutler.ai/v1alpha1`.
 //!
-//! A view is a projection of what actors published; it stores nothing and reaches no actor, so a reader
-//! can neither block nor change anything. [`Projector`] is the one task that projects, when a request
-//! asks for it and the board has changed. [`branch_status`] is the first of the kinds.
+//! A view stores nothing and reaches no actor, so a reader can neither block nor change anything.
+//! [`branch_status`] and [`refusal_explanation`] are projected from the board by the [`Projector`].
+//! [`placement_preview`] and [`placement_review`] are computed on request by a [`Planner`], within the
+//! limits of `queue`; `listings` keeps a result between the pages of a list. `names` and `fields` hold
+//! what the kinds share, and `access` says who may see the content of objects.
 
+mod access;
 pub mod branch_status;
+mod fields;
+mod listings;
+mod names;
+pub mod placement_preview;
+pub mod placement_review;
+pub mod planner;
 mod projector;
+mod queue;
+pub mod refusal_explanation;
+#[cfg(test)]
+mod tests;
 mod time;
 
 use std::sync::Arc;
 
-use aggregation::{ApiGroup, Resource};
+use aggregation::ApiGroup;
 
+pub use planner::Planner;
 pub use projector::{Projector, Views};
 
 /// The API group of the views.
@@ -21,10 +35,14 @@ pub const VERSION: &str = "v1alpha1";
 
 /// Gathers the views into the group that is served.
 pub fn group(views: &Views) -> ApiGroup {
-    let branch_status = branch_status::BranchStatuses::new(views.clone());
     ApiGroup::new(
         GROUP,
         VERSION,
-        vec![Arc::new(branch_status) as Arc<dyn Resource>],
+        vec![
+            Arc::new(branch_status::BranchStatuses::new(views.clone())),
+            Arc::new(placement_preview::PlacementPreviews::new(views.clone())),
+            Arc::new(placement_review::PlacementReviews::new(views.clone())),
+            Arc::new(refusal_explanation::RefusalExplanations::new(views.clone())),
+        ],
     )
 }

@@ -1,23 +1,43 @@
 //! The one task that turns the board into objects, when somebody wants to read them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use aggregation::{Revisions, SnapshotPublisher, SnapshotReader};
-use board::{BranchView, Directory, DirectoryReader};
+use aggregation::{ObjectKey, Revisions, SnapshotPublisher, SnapshotReader};
+use board::{BranchEntry, BranchView, Directory, DirectoryReader, Explanations, Reader};
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use jiff::Timestamp;
+use model::{GitBranchKey, TargetKey};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use crate::branch_status;
+use crate::listings::Listings;
+use crate::queue::Queue;
+use crate::{Planner, branch_status, refusal_explanation};
 
 /// How many readers one projection serves, at most.
 const READERS: usize = 256;
+/// The least time between two projections for watches.
+const PAUSE: Duration = Duration::from_millis(100);
+/// How often what previews have kept is checked for expiry.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// What requests are served from.
 #[derive(Clone)]
 pub struct Views {
     pub(crate) branch_statuses: SnapshotReader,
+    pub(crate) refusals: SnapshotReader,
+    pub(crate) planner: Arc<dyn Planner>,
+    pub(crate) queue: Arc<Queue>,
+    pub(crate) listings: Arc<Listings>,
+    revisions: Arc<Revisions>,
+    now: fn() -> Timestamp,
     readers: mpsc::Sender<oneshot::Sender<()>>,
+    /// Has one receiver for each watch that waits for a change.
+    watches: tokio::sync::watch::Sender<()>,
+    watch_began: Arc<tokio::sync::Notify>,
 }
 
 impl Views {
@@ -28,45 +48,107 @@ impl Views {
             let _ended = projected.await;
         }
     }
+
+    /// Has the projector follow the board until a view has a version above the given one.
+    pub(crate) async fn follow(&self, view: &SnapshotReader, revision: u64) {
+        let _waiting = self.watches.subscribe();
+        self.watch_began.notify_one();
+        view.newer_than(revision).await;
+    }
+
+    pub(crate) fn next_revision(&self) -> u64 {
+        self.revisions.next((self.now)())
+    }
+
+    async fn until_watched(&self) {
+        while self.watches.receiver_count() == 0 {
+            self.watch_began.notified().await;
+        }
+    }
 }
 
 /// Publishes the views of the board.
 pub struct Projector {
     directory: DirectoryReader,
+    views: Views,
     branch_statuses: SnapshotPublisher,
+    refusals: SnapshotPublisher,
     readers: mpsc::Receiver<oneshot::Sender<()>>,
-    /// What was last projected: the directory, and the view of each branch in its order.
-    shown: (Arc<Directory>, Vec<Arc<BranchView>>),
-    now: fn() -> Timestamp,
+    shown_directory: Arc<Directory>,
+    branches: BTreeMap<GitBranchKey, Branch>,
+}
+
+/// A branch, and what was last projected of it.
+struct Branch {
+    reader: Reader<BranchView>,
+    view: Arc<BranchView>,
+    /// The targets that have refusals.
+    refusals: BTreeMap<TargetKey, Refusals>,
+}
+
+struct Refusals {
+    explanations: Option<Arc<Explanations>>,
+    keys: Vec<ObjectKey>,
 }
 
 impl Projector {
     /// Prepares the views over a directory. `now` tells the time.
-    pub fn new(directory: DirectoryReader, now: fn() -> Timestamp) -> (Self, Views) {
+    pub fn new(
+        directory: DirectoryReader,
+        planner: Arc<dyn Planner>,
+        now: fn() -> Timestamp,
+    ) -> (Self, Views) {
         let revisions = Arc::new(Revisions::new());
-        let branch_statuses = SnapshotPublisher::new(revisions, now());
+        let branch_statuses = SnapshotPublisher::new(Arc::clone(&revisions), now());
+        let refusals = SnapshotPublisher::new(Arc::clone(&revisions), now());
         let (sender, readers) = mpsc::channel(READERS);
         let views = Views {
             branch_statuses: branch_statuses.reader(),
+            refusals: refusals.reader(),
+            planner,
+            queue: Arc::new(Queue::new()),
+            listings: Arc::default(),
+            revisions,
+            now,
             readers: sender,
+            watches: tokio::sync::watch::Sender::new(()),
+            watch_began: Arc::default(),
         };
         let projector = Self {
             directory,
+            views: views.clone(),
             branch_statuses,
+            refusals,
             readers,
-            shown: Default::default(),
-            now,
+            shown_directory: Arc::default(),
+            branches: BTreeMap::new(),
         };
         (projector, views)
     }
 
-    /// Projects whenever somebody waits for it, and a last time when the token is cancelled.
+    /// Projects for each get or list, when the board changes while a watch is open, and a last time when
+    /// the token is cancelled.
     pub async fn run(mut self, cancel: CancellationToken) {
         let mut waiting = Vec::new();
+        let mut expiry = tokio::time::interval(EXPIRY_INTERVAL);
+        let mut not_before = tokio::time::Instant::now();
         loop {
+            let for_watches = async {
+                self.views.until_watched().await;
+                tokio::time::sleep_until(not_before).await;
+                board_changed(&mut self.directory, &mut self.branches).await;
+            };
             tokio::select! {
                 () = cancel.cancelled() => return self.project(),
                 1.. = self.readers.recv_many(&mut waiting, READERS) => self.project(),
+                () = for_watches => {
+                    self.project();
+                    not_before = tokio::time::Instant::now() + PAUSE;
+                }
+                _ = expiry.tick() => {
+                    self.views.listings.expire(Instant::now());
+                    self.views.planner.expire();
+                }
             }
             for reader in waiting.drain(..) {
                 let _gone = reader.send(());
@@ -74,97 +156,112 @@ impl Projector {
         }
     }
 
+    /// Projects the branches that have changed.
     fn project(&mut self) {
-        let directory = self.directory.now();
-        let entries = directory.branches.values();
-        let views: Vec<_> = entries.map(|entry| entry.view.now()).collect();
-        let (shown_directory, shown_views) = &self.shown;
-        let mut pairs = shown_views.iter().zip(&views);
-        if Arc::ptr_eq(shown_directory, &directory) && pairs.all(|(a, b)| Arc::ptr_eq(a, b)) {
-            return;
+        let (directory, now) = (self.directory.now(), (self.views.now)());
+        let is_new = !Arc::ptr_eq(&directory, &self.shown_directory);
+        let mut old = OldKeys::default();
+        self.branches.retain(|key, branch| {
+            let stays = !is_new || directory.branches.contains_key(key);
+            if !stays {
+                old.statuses.push(branch_status::key_of(key));
+                let refusals = std::mem::take(&mut branch.refusals).into_values();
+                old.refusals.extend(refusals.flat_map(|one| one.keys));
+            }
+            stays
+        });
+        let (mut statuses, mut refusals) = (Vec::new(), Vec::new());
+        for (key, entry) in &directory.branches {
+            let view = entry.view.now();
+            let branch = self.branches.entry(key.clone());
+            let branch = branch.or_insert_with(|| Branch::new(entry));
+            if is_new {
+                branch.reader = entry.view.clone();
+            } else if Arc::ptr_eq(&branch.view, &view) {
+                continue;
+            }
+            statuses.push(branch_status::project(key, entry, &view));
+            let planner = self.views.planner.as_ref();
+            refusals.extend(branch.take(view, planner, &mut old.refusals));
         }
-        let branches = directory.branches.iter().zip(&views);
-        let objects = branches.map(|((key, entry), view)| branch_status::project(key, entry, view));
-        self.branch_statuses
-            .publish(objects.collect(), (self.now)());
-        self.shown = (directory, views);
+        self.branch_statuses.replace(old.statuses, statuses, now);
+        self.refusals.replace(old.refusals, refusals, now);
+        self.shown_directory = directory;
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use board::{BranchEntry, DirectoryWriter, IntakeState, JournalState, Publication, Publisher};
-    use model::{
-        BranchName, GitBranchKey, GitProviderKey, Namespace, ObjectName, RepositoryUrl, Uid,
+/// The objects that a projection replaces or removes.
+#[derive(Default)]
+struct OldKeys {
+    statuses: Vec<ObjectKey>,
+    refusals: Vec<ObjectKey>,
+}
+
+impl Branch {
+    fn new(entry: &BranchEntry) -> Self {
+        Self {
+            reader: entry.view.clone(),
+            view: entry.view.now(),
+            refusals: BTreeMap::new(),
+        }
+    }
+
+    /// Takes a new view. Returns the refusals of the targets for which they changed, and adds the keys
+    /// of their earlier ones to `old`.
+    fn take(
+        &mut self,
+        view: Arc<BranchView>,
+        planner: &dyn Planner,
+        old: &mut Vec<ObjectKey>,
+    ) -> Vec<aggregation::Object> {
+        let mut shown = std::mem::take(&mut self.refusals);
+        let mut objects = Vec::new();
+        for (key, target) in &view.targets {
+            let explanations = planner.explanations(key);
+            let is_same = shown.get(key).is_some_and(|shown| {
+                shown.explanations.as_ref().map(Arc::as_ptr)
+                    == explanations.as_ref().map(Arc::as_ptr)
+                    && self.view.targets.get(key).is_some_and(|before| {
+                        before.folder == target.folder && before.refused == target.refused
+                    })
+            });
+            if is_same {
+                self.refusals.extend(shown.remove_entry(key));
+                continue;
+            }
+            let new = refusal_explanation::project(planner, key, target, explanations.as_deref());
+            if !new.is_empty() {
+                let keys = new.iter().map(|object| object.key.clone()).collect();
+                let refusals = Refusals { explanations, keys };
+                self.refusals.insert(key.clone(), refusals);
+                objects.extend(new);
+            }
+        }
+        old.extend(shown.into_values().flat_map(|refusals| refusals.keys));
+        self.view = view;
+        objects
+    }
+}
+
+/// Waits until the directory or a branch publishes something.
+async fn board_changed(
+    directory: &mut DirectoryReader,
+    branches: &mut BTreeMap<GitBranchKey, Branch>,
+) {
+    let readers = branches.values_mut().map(|branch| branch.reader.changed());
+    let mut changes: FuturesUnordered<_> = readers.collect();
+    let of_a_branch = async {
+        // A writer that has ended says false; the directory tells when it is replaced.
+        while let Some(changed) = changes.next().await {
+            if changed {
+                return true;
+            }
+        }
+        false
     };
-
-    use super::*;
-
-    fn view(buffered_bytes: usize) -> BranchView {
-        BranchView {
-            key: GitBranchKey {
-                namespace: Namespace::new("a").unwrap(),
-                name: ObjectName::new("live").unwrap(),
-            },
-            repository: RepositoryUrl::new("https://example.com/r").unwrap().id(),
-            branch: BranchName::new("main").unwrap(),
-            base: None,
-            foreign: None,
-            window: None,
-            pending: Vec::new(),
-            queued: 0,
-            buffered_bytes,
-            publication: Publication::Healthy,
-            intake: IntakeState::Open,
-            journal: JournalState::Healthy,
-            last_push: None,
-            targets: Default::default(),
-        }
-    }
-
-    fn directory_of(writer: &Publisher<BranchView>) -> Directory {
-        let BranchView {
-            key,
-            repository,
-            branch,
-            ..
-        } = view(0);
-        let GitBranchKey { namespace, name } = key.clone();
-        let entry = BranchEntry {
-            uid: Uid::new("1").unwrap(),
-            created_at: 0,
-            provider: GitProviderKey { namespace, name },
-            repository,
-            branch,
-            view: writer.reader(),
-        };
-        Directory {
-            branches: [(key, entry)].into(),
-            ..Directory::default()
-        }
-    }
-
-    #[tokio::test]
-    async fn a_reader_gets_the_board_as_it_is_and_without_one_nothing_is_projected() {
-        let (directory, writer) = (DirectoryWriter::new(), Publisher::new(view(0)));
-        let (projector, views) = Projector::new(directory.reader(), || Timestamp::UNIX_EPOCH);
-        let read = async || {
-            views.refresh().await;
-            views.branch_statuses.now()
-        };
-        let cancel = CancellationToken::new();
-        tokio::join!(projector.run(cancel.clone()), async {
-            assert!(read().await.is_empty());
-            directory.set(directory_of(&writer));
-            let first = read().await;
-            assert_eq!((first.len(), &first), (1, &read().await));
-            writer.set(view(1));
-            tokio::task::yield_now().await;
-            assert_eq!(views.branch_statuses.now(), first);
-            assert!(read().await.revision() > first.revision());
-            directory.set(Directory::default());
-            cancel.cancel();
-        });
-        assert!(read().await.is_empty(), "the last state stays readable");
+    tokio::select! {
+        true = directory.changed() => {}
+        true = of_a_branch => {}
+        else => std::future::pending().await,
     }
 }

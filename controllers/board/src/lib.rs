@@ -11,6 +11,7 @@
 
 pub mod branch_view;
 pub mod directory;
+pub mod explanation;
 pub mod metrics;
 pub mod publish;
 pub mod source_view;
@@ -21,6 +22,7 @@ pub use branch_view::{
     Retention, StaleRecipients, TargetView, WindowView,
 };
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
+pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};
 pub use publish::{Publisher, Reader};
 pub use source_view::{
     ApiHealth, RuleResolution, SourceView, StreamState, StreamView, TargetStreams,

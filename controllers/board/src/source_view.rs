@@ -1,8 +1,8 @@
 //! What a source actor says about its cluster and about each target that mirrors from it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Collection, Millis, RuleKey, TargetKey};
+use model::{Collection, Millis, RuleKey, ServedType, TargetKey};
 
 /// Everything that readers may know about one source cluster. Times are wall-clock milliseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -50,6 +50,10 @@ pub struct TargetStreams {
     pub generation: u64,
     /// One stream for each collection of the plan.
     pub streams: BTreeMap<Collection, StreamView>,
+    /// The version that each collection is read in.
+    pub served: BTreeMap<Collection, ServedType>,
+    /// The collections that only a wildcard selects, which leaves out more of their objects.
+    pub wildcard_only: BTreeSet<Collection>,
     /// What each rule resolved to.
     pub rules: BTreeMap<RuleKey, RuleResolution>,
 }

@@ -11,6 +11,7 @@
 
 mod catalogs;
 mod keyring;
+mod mirrors;
 pub mod order;
 mod placement;
 mod restarts;
@@ -19,6 +20,7 @@ mod stores;
 mod supervisor;
 mod workers;
 
+pub use mirrors::{Mirror, Mirrors};
 pub use order::{
     BranchOrder, BranchSigning, BranchWriter, FleetGone, FleetHandle, MirrorOrder, RemoteFactory,
     SigningSource, SourceOrder, TargetEncryption,

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use board::{BranchView, Publisher, Reader, SourceView};
-use branch::cycle::GitContext;
+use branch::cycle::{GitContext, Inspection};
 use branch::journal::{FileJournal, Journal, JournalKey, Owner};
 use branch::shell::Dependencies;
 use branch::{BranchActor, BranchHandle, HostLimiter};
@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::catalogs::CatalogsByTarget;
 use crate::keyring::Keys;
+use crate::mirrors::Mirrors;
 use crate::order::{BranchOrder, SourceOrder};
 use crate::placement::Incarnation;
 use crate::sink::BranchSink;
@@ -32,6 +33,7 @@ pub(crate) struct Lookups {
     pub(crate) catalogs: CatalogsByTarget,
     pub(crate) keys: Keys,
     pub(crate) fence: Option<Arc<dyn branch::cycle::Fence>>,
+    pub(crate) mirrors: Mirrors,
     pub(crate) host_limiter: Arc<HostLimiter>,
 }
 
@@ -41,6 +43,7 @@ impl Default for Lookups {
             catalogs: CatalogsByTarget::default(),
             keys: Keys::default(),
             fence: None,
+            mirrors: Mirrors::default(),
             host_limiter: Arc::new(HostLimiter::new(
                 MAX_SESSIONS_PER_HOST,
                 branch::host_limiter::LONGEST,
@@ -57,6 +60,7 @@ pub(crate) struct BranchSlot {
     /// One for the life of the writer, so that sources recognise the place.
     pub(crate) sink: Arc<BranchSink>,
     pub(crate) view: Reader<BranchView>,
+    pub(crate) inspection: Arc<Inspection>,
     pub(crate) cancel: CancellationToken,
     /// Ends the conversations with the Git server at once, unlike `cancel`.
     pub(crate) calls: CancellationToken,
@@ -90,9 +94,15 @@ pub(crate) fn enlist_branch(
 ) -> Result<(BranchActor, BranchSlot), String> {
     let store = stores::of(&settings.data_dir, &order.uid);
     let git_context = git_context(order, &store, lookups, &calls)?;
+    let inspection = Arc::new(Inspection::default());
+    let git_context = git_context.inspected_by(Arc::clone(&inspection));
     let spare = {
+        let inspection = Arc::clone(&inspection);
         let (order, lookups, calls) = (order.clone(), lookups.clone(), calls.clone());
-        move || git_context_or_log(&order, &store, &lookups, &calls)
+        move || {
+            let spare = git_context_or_log(&order, &store, &lookups, &calls)?;
+            Some(spare.inspected_by(Arc::clone(&inspection)))
+        }
     };
     let journal_key = Publisher::new(order.journal_key.clone());
     let around = Dependencies {
@@ -122,6 +132,7 @@ pub(crate) fn enlist_branch(
         handle,
         sink,
         view,
+        inspection,
         cancel: CancellationToken::new(),
         calls,
         started: Instant::now(),

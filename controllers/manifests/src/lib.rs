@@ -15,6 +15,7 @@ mod fidelity;
 pub mod folder;
 pub mod ignore;
 pub mod kustomize;
+pub mod object_diff;
 pub mod placement;
 pub mod plan;
 pub mod preview;

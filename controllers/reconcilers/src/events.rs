@@ -185,7 +185,8 @@ pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> Pendin
                 overwritten.path
             ),
         },
-        Occurrence::Refused { refusal, .. } => {
+        Occurrence::Refused { refusal, target } => {
+            let hint = crate::git_target::refusal_hint::of(target);
             let object = refusal
                 .object
                 .as_ref()
@@ -195,7 +196,7 @@ pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> Pendin
                 about,
                 warning: true,
                 reason: refusal.code.as_str().to_owned(),
-                message: format!("{object}{refusal}"),
+                message: format!("{object}{refusal}{hint}"),
             }
         }
         Occurrence::GivenUp { count, .. } => PendingEvent {
@@ -498,7 +499,8 @@ mod tests {
             news.message
         );
         assert!(
-            news.message.ends_with("set spec.encryption"),
+            news.message
+                .contains("set spec.encryption; see kubectl get refusal"),
             "{}",
             news.message
         );
@@ -538,7 +540,7 @@ mod tests {
         assert_eq!(
             news.message,
             "invalid-yaml: apps/broken.yaml:3: the file does not parse; mend the file, or list it in \
-             .gittargetignore"
+             .gittargetignore; see kubectl get refusal -n team-a --field-selector spec.gitTarget=apps -o yaml"
         );
     }
 

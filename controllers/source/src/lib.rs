@@ -21,6 +21,7 @@ mod actor;
 mod api_error;
 mod connection;
 mod conversion;
+mod listing;
 pub mod metrics;
 mod watch;
 

@@ -11,7 +11,7 @@ use crate::widgets::group;
 
 fn compare(name: &str, value: &Value) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/suite/golden")
+        .join("tests/it/golden")
         .join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(&path, format!("{value:#}\n")).unwrap();

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use board::FolderState;
+use manifests::object_diff::DiffBase;
 use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome};
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
 use repository::{StoreError, TreeEdit};
@@ -168,7 +169,7 @@ impl Cycle<'_> {
             .transpose();
         let scan = |state, layout| FolderScan {
             target: target.key.clone(),
-            commit,
+            commit: commit.clone(),
             state,
             layout,
             stale_recipients: None,
@@ -185,6 +186,7 @@ impl Cycle<'_> {
             store,
             folders,
             keyring,
+            inspection,
             ..
         } = &mut *self.git;
         let contents = store.as_ref().ok_or_else(store_is_closed)?;
@@ -193,6 +195,13 @@ impl Cycle<'_> {
             contents,
         };
         let found = folders.inspect(tree, &policy)?;
+        let (folder, policy) = (&*folders.known(&policy.folder), &policy);
+        let base = DiffBase {
+            tree,
+            folder,
+            policy,
+        };
+        inspection.record(&target.key, commit.as_ref(), &found, base);
         let state = match found.folder {
             FolderVerdict::Accepted(_) => FolderState::Accepted,
             FolderVerdict::Refused(issues) => FolderState::Refused(issues),

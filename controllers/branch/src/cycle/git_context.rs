@@ -15,6 +15,7 @@ use repository::{Attempt, ObjectFormat, Remote, SigningKey, Store};
 
 use super::CycleError;
 use super::cycle_error::{from_read, from_remote, from_store, store_error, store_is_closed};
+use super::inspection::Inspection;
 use super::keep::Kept;
 use crate::journal::Sent;
 use crate::message::TargetConfig;
@@ -106,6 +107,8 @@ pub struct GitContext {
     /// `None` allows every push.
     pub(super) fence: Option<Arc<dyn Fence>>,
     pub(super) foreign_changes: super::overwrite::ForeignChanges,
+    /// What the views may read.
+    pub(super) inspection: Arc<Inspection>,
 }
 
 /// The folders of a branch's targets, as they were last read.
@@ -128,25 +131,23 @@ impl Folders {
             random: &mut random,
             now: keys.encrypted_at.wall,
         });
-        manifests::plan(
-            folder,
-            tree,
-            intents,
-            policy,
-            Mode::Apply,
-            encryption_context,
-        )
-        .map_err(|error| from_read(&error))
+        // A refused folder was explained when it was scanned; that is not repeated for each object.
+        let mode = match folder.accept() {
+            Ok(_) => Mode::Explain,
+            Err(_) => Mode::Apply,
+        };
+        manifests::plan(folder, tree, intents, policy, mode, encryption_context)
+            .map_err(|error| from_read(&error))
     }
 
-    /// Judges what a commit holds and plans nothing.
+    /// Checks what a commit holds, explains its issues, and plans nothing.
     pub(super) fn inspect(
         &mut self,
         tree: FileTree<'_>,
         policy: &Policy,
     ) -> Result<Outcome, CycleError> {
         let folder = self.known(&policy.folder);
-        manifests::plan(folder, tree, &[], policy, Mode::Inspect, None)
+        manifests::plan(folder, tree, &[], policy, Mode::Explain, None)
             .map_err(|error| from_read(&error))
     }
 
@@ -223,7 +224,24 @@ impl GitContext {
             ledger: None,
             fence: None,
             foreign_changes: super::overwrite::ForeignChanges::default(),
+            inspection: Arc::default(),
         }
+    }
+
+    /// Publishes the base commit and the explanations of refusals there.
+    #[must_use]
+    pub fn inspected_by(self, inspection: Arc<Inspection>) -> Self {
+        Self { inspection, ..self }
+    }
+
+    /// Publishes the commit that the next write builds on. Without a parent to start from there is none.
+    pub(super) fn publish_base(&self) {
+        let base = self.base_commit.as_ref().filter(|base| {
+            let state = base.parent.as_ref().map(|parent| parent.state);
+            state != Some(board::ParentState::Missing)
+        });
+        let commit = base.map(|base| base.root.as_ref());
+        self.inspection.set_base(self.store.as_ref().zip(commit));
     }
 
     /// Notes every push from now on.
@@ -334,23 +352,33 @@ impl GitContext {
         prune: manifests::PruneMode,
         types: &[Arc<ServedType>],
     ) -> Policy {
-        let mut catalog = self.catalogs.of(&target.key);
-        for served in types {
-            if catalog.find(&served.type_id.group, &served.kind).is_none() {
-                Arc::make_mut(&mut catalog).insert(served);
-            }
-        }
-        let mut policy = Policy::new(target.folder.clone(), catalog);
-        policy.prune = prune;
-        policy.defaults = self.catalogs.defaults(&target.key);
-        policy.serialize_namespace = target.serialize_namespace;
-        policy
-            .source_namespaces
-            .clone_from(&target.source_namespaces);
-        policy.placement = target.placement.clone();
-        policy.bootstrap = true;
-        policy
+        policy_of(self.catalogs.as_ref(), target, prune, types)
     }
+}
+
+/// Returns the policy that writes and previews of a target are planned with.
+pub fn policy_of(
+    catalogs: &dyn Catalogs,
+    target: &TargetConfig,
+    prune: manifests::PruneMode,
+    types: &[Arc<ServedType>],
+) -> Policy {
+    let mut catalog = catalogs.of(&target.key);
+    for served in types {
+        if catalog.find(&served.type_id.group, &served.kind).is_none() {
+            Arc::make_mut(&mut catalog).insert(served);
+        }
+    }
+    let mut policy = Policy::new(target.folder.clone(), catalog);
+    policy.prune = prune;
+    policy.defaults = catalogs.defaults(&target.key);
+    policy.serialize_namespace = target.serialize_namespace;
+    policy
+        .source_namespaces
+        .clone_from(&target.source_namespaces);
+    policy.placement = target.placement.clone();
+    policy.bootstrap = true;
+    policy
 }
 
 fn move_folder(from: &Path, to: &Path) -> Result<(), CycleError> {

@@ -9,6 +9,7 @@ mod batch;
 mod cycle_error;
 mod decide;
 mod git_context;
+mod inspection;
 mod keep;
 mod order;
 mod overwrite;
@@ -17,5 +18,6 @@ mod publish;
 mod saves;
 pub(crate) mod tally;
 
-pub use git_context::{Catalogs, Fence, GitContext, Keyring, Ledger, LedgerClosed};
+pub use git_context::{Catalogs, Fence, GitContext, Keyring, Ledger, LedgerClosed, policy_of};
+pub use inspection::{Base, Inspection, Unreadable, explain};
 pub use machine::cycle::*;

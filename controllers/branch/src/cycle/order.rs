@@ -84,6 +84,7 @@ impl GitContext {
             }
             outcome.cycle_error = Some(cycle_error);
         }
+        self.publish_base();
         outcome
     }
 }
@@ -168,6 +169,8 @@ impl Cycle<'_> {
     fn forget_folders(&mut self) {
         let targets = &self.request.targets;
         let pending = &self.pending;
+        let is_configured = |key: &TargetKey| targets.iter().any(|target| target.key == *key);
+        self.git.inspection.retain_targets(is_configured);
         self.git.folders.keep(|path| {
             targets.iter().any(|target| target.folder == *path)
                 || pending.iter().any(|write| write.target.folder == *path)

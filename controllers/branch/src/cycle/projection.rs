@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use manifests::object_diff::DiffBase;
 use manifests::plan::in_other_versions;
 use manifests::{FileEdit, Intent, Outcome, Policy, PruneMode};
 use model::{Author, CommitId, FileTree, Files, Now, Refusal, RefusalScope, TargetKey};
@@ -276,6 +277,7 @@ impl Cycle<'_> {
             projection,
             folders,
             keyring,
+            inspection,
             ..
         } = &mut *self.git;
         let projection = projection.as_ref().ok_or_else(no_projection)?;
@@ -287,7 +289,15 @@ impl Cycle<'_> {
             encryption,
             encrypted_at: at,
         });
-        folders.plan(tree, intents, policy, keys)
+        let outcome = folders.plan(tree, intents, policy, keys)?;
+        let folder = folders.known(&policy.folder);
+        let base = DiffBase {
+            tree,
+            folder,
+            policy,
+        };
+        inspection.record(target, projection.root.as_ref(), &outcome, base);
+        Ok(outcome)
     }
 
     pub(super) fn attempt(&mut self) -> Result<&mut Attempt, CycleError> {

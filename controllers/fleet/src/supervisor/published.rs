@@ -8,8 +8,41 @@ use model::GitBranchKey;
 
 use super::Fleet;
 use crate::catalogs::Cluster;
+use crate::mirrors::{Mirror, Mirrors};
 
 impl Fleet {
+    /// Keeps `mirrors` up to date once the fleet runs.
+    pub fn publish_mirrors_to(&mut self, mirrors: Mirrors) {
+        self.lookups.mirrors = mirrors;
+    }
+
+    fn publish_mirrors(&self, settings: &Arc<source::Settings>) {
+        let before = self.lookups.mirrors.now();
+        let mirrors = self.placements.iter().filter_map(|(target, placement)| {
+            let order = &placement.order;
+            let branch = self.branches.get(&order.branch)?;
+            let source = self.sources.get(&order.source)?;
+            let stamp = [order.generation, branch.incarnation, source.incarnation];
+            let unchanged = before.get(target).filter(|mirror| mirror.stamp == stamp);
+            let mirror = unchanged.cloned().unwrap_or_else(|| {
+                let encryption = order.encryption.as_ref();
+                Arc::new(Mirror {
+                    config: order.config.clone(),
+                    encryption: encryption.map(|keys| Arc::clone(&keys.encryption)),
+                    branch: Arc::clone(&branch.inspection),
+                    source: source.view.clone(),
+                    types: source.catalog.clone(),
+                    catalogs: Arc::new(self.lookups.catalogs.clone()),
+                    connection: source.order.connection.clone(),
+                    settings: Arc::clone(settings),
+                    stamp,
+                })
+            });
+            Some((target.clone(), mirror))
+        });
+        self.lookups.mirrors.set(mirrors.collect());
+    }
+
     pub(super) fn publish_directory(&self) {
         let branches = self.branches.iter().map(|(key, slot)| {
             let entry = BranchEntry {
@@ -49,6 +82,7 @@ impl Fleet {
             Some((target.clone(), cluster))
         });
         self.lookups.catalogs.set(clusters.collect());
+        self.publish_mirrors(&settings);
         let orders = self.placements.iter().map(|(target, placement)| {
             let encryption = placement.order.encryption.as_ref();
             let keys = encryption.map(|encryption| Arc::clone(&encryption.encryption));

@@ -52,6 +52,14 @@ impl TypeCatalog {
         })
     }
 
+    /// Says whether objects of a type must be encrypted. An unknown type counts as sensitive.
+    pub fn is_sensitive(&self, type_id: &TypeId) -> bool {
+        let kinds = self.groups.get(&*type_id.group).into_iter();
+        let mut known = kinds.flat_map(BTreeMap::values);
+        let found = known.find(|one| one.type_id == *type_id);
+        found.is_none_or(|one| one.sensitive)
+    }
+
     /// Says whether no type is known at all.
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty()

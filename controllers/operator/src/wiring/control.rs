@@ -44,6 +44,7 @@ impl Control {
         client: kube::Client,
         directory: DirectoryWriter,
         leadership: Option<Leadership>,
+        mirrors: &fleet::Mirrors,
         metrics: &mut Metrics,
     ) -> anyhow::Result<Self> {
         let clock: Arc<dyn branch::Clock> = Arc::new(SystemClock::start());
@@ -67,6 +68,7 @@ impl Control {
         if let Some(leadership) = &leadership {
             fleet.use_fence(leadership.fence());
         }
+        fleet.publish_mirrors_to(mirrors.clone());
         let mut control = Self {
             reconcilers: JoinSet::new(),
             receiver: JoinSet::new(),

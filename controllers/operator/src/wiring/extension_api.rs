@@ -58,6 +58,7 @@ impl ExtensionApi {
         settings: &ApiSettings,
         client: kube::Client,
         directory: DirectoryReader,
+        mirrors: fleet::Mirrors,
         readiness: &Readiness,
     ) -> anyhow::Result<Self> {
         let mut api = Self {
@@ -77,7 +78,7 @@ impl ExtensionApi {
         };
         let certificate = Arc::new(ServingCertificate::new());
         let issued = api.keep_certificate(client.clone(), &service, Arc::clone(&certificate));
-        let server = api.server(client.clone(), directory, certificate);
+        let server = api.server(client.clone(), directory, mirrors, certificate);
         let (listener, stop) = (bound.into_listener(), api.stop.clone());
         let serving = Arc::clone(&server);
         api.tasks
@@ -114,9 +115,11 @@ impl ExtensionApi {
         &mut self,
         client: kube::Client,
         directory: DirectoryReader,
+        mirrors: fleet::Mirrors,
         certificate: Arc<ServingCertificate>,
     ) -> Arc<ApiServer> {
-        let (projector, views) = Projector::new(directory, Timestamp::now);
+        let planner = Arc::new(preview::Previewer::new(mirrors));
+        let (projector, views) = Projector::new(directory, planner, Timestamp::now);
         self.spawn_until_stop(|stop| projector.run(stop));
         let trust = TrustPublisher::new();
         let access = KubeAccess::new(client.clone());

@@ -48,18 +48,26 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         )?;
     let mut election = Election::start(&settings, client.clone());
     let leadership = election.leadership.clone();
+    let mirrors = fleet::Mirrors::default();
     let mut control = Control::start(
         &settings,
         client.clone(),
         directory,
         leadership,
+        &mirrors,
         &mut metrics,
     )?;
     let (registry, _) = metrics.registrar.finish();
     let last = CancellationToken::new();
     let mut servers = serve_beside(&settings, &readiness, registry, &last).await?;
-    let mut api =
-        ExtensionApi::start(&settings.api, client.clone(), directory_reader, &readiness).await?;
+    let mut api = ExtensionApi::start(
+        &settings.api,
+        client.clone(),
+        directory_reader,
+        mirrors,
+        &readiness,
+    )
+    .await?;
     api.publish_availability(client, settings.identity.clone(), metrics.availability);
 
     let failed = tokio::select! {

@@ -204,8 +204,12 @@ fn status(observed: &Observed, set: &ConditionSet) -> GitTargetStatus {
     let generation = observed.subject.object.metadata.generation;
     let view = gates::target_view(observed);
     let suspended = observed.subject.object.spec.suspend.unwrap_or(false);
+    let mut conditions = conditions::finish(set, &before.conditions, generation, observed.now);
+    if let Some(view) = view {
+        super::refusal_hint::add(&mut conditions, &observed.key, view);
+    }
     GitTargetStatus {
-        conditions: conditions::finish(set, &before.conditions, generation, observed.now),
+        conditions,
         observed_generation: generation,
         branch: observed
             .subject

@@ -8,6 +8,7 @@ mod encryption;
 mod gates;
 mod layout;
 mod observe;
+pub(crate) mod refusal_hint;
 #[cfg(test)]
 mod tests;
 pub(crate) mod watches;

@@ -86,6 +86,8 @@ fn source_view(state: StreamState, generation: u64) -> Arc<SourceView> {
         unresolved: Vec::new(),
     };
     let streams = TargetStreams {
+        served: Default::default(),
+        wildcard_only: Default::default(),
         generation,
         streams: BTreeMap::from([(
             collection(),

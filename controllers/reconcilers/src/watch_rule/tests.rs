@@ -57,6 +57,8 @@ fn streams(resolution: RuleResolution, states: &[(&str, StreamState)]) -> Target
         )
     };
     TargetStreams {
+        served: Default::default(),
+        wildcard_only: Default::default(),
         generation: 1,
         streams: states.iter().map(of).collect(),
         rules: BTreeMap::from([(RuleKey::from(&place("team-a/all")), resolution)]),

@@ -30,6 +30,8 @@ fn streams(state: &State, target: &Target) -> Option<TargetStreams> {
     Some(TargetStreams {
         generation: target.declaration.generation,
         streams: streams.collect(),
+        served: plan.collections.clone(),
+        wildcard_only: plan.wildcard_only.clone(),
         rules: plan.rules.clone(),
     })
 }

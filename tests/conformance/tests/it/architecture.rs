@@ -59,6 +59,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("aggregation", &[]),
     ("views", &["model", "board", "aggregation"]),
+    (
+        "preview",
+        &["model", "manifests", "board", "branch", "fleet", "views"],
+    ),
     ("apiservice", &["model"]),
     (
         "offline",
@@ -92,6 +96,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "crds",
             "aggregation",
             "views",
+            "preview",
             "apiservice",
         ],
     ),

@@ -35,6 +35,7 @@ mod leaks;
 mod namespaces;
 mod needles;
 mod peer;
+mod previews;
 mod proxy;
 mod push_receiver;
 mod record;

@@ -76,6 +76,9 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "soak", about: "ten minutes of steady use without growth", steps: &[
         Tests("e2e", "soak::", &[("SOAK_SECONDS", "600"), ("SOAK_SEED", NEW_SEED)]),
     ] },
+    Suite { name: "views", about: "prints the time to list 5,000 previews, and delay and memory with 200 watchers", steps: &[
+        Tests("e2e", "suite_views::", &[]),
+    ] },
     Suite { name: "differential", about: "every generated case through both the branch writer and `plan`", steps: &[
         Tests("operator", "twins::", &[("TWIN_STEP", "1")]),
     ] },

@@ -1,0 +1,33 @@
+//! Who may see the content of objects. The right to read a view shows only names, paths and reasons.
+
+use aggregation::Permission;
+use model::{ResourceId, TargetKey};
+
+use crate::Planner;
+
+/// Returns what a caller must be allowed to do to see content of an object, or of the folder.
+///
+/// The rights in another cluster cannot be asked for. Whoever may update the target could have the
+/// content written to a folder of their choice, so that right is asked for instead.
+pub(crate) fn to_content(
+    planner: &dyn Planner,
+    target: &TargetKey,
+    object: Option<&ResourceId>,
+) -> Permission {
+    match object.filter(|_| planner.mirrors_own_cluster(target)) {
+        Some(id) => Permission {
+            verb: "get",
+            group: id.type_id.group.to_string(),
+            resource: id.type_id.resource.to_string(),
+            namespace: id.namespace.as_ref().map(ToString::to_string),
+            name: id.name.to_string(),
+        },
+        None => Permission {
+            verb: "update",
+            group: "configbutler.ai".to_owned(),
+            resource: "gittargets".to_owned(),
+            namespace: Some(target.namespace.to_string()),
+            name: target.name.to_string(),
+        },
+    }
+}

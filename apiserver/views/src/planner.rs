@@ -1,0 +1,130 @@
+//! What the views need to know about targets and cannot read from the board.
+
+use std::sync::Arc;
+
+use board::{Explanation, Explanations};
+use model::{Collection, CommitId, RepoPath, ResourceId, ServedType, TargetKey, TypeId};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+/// Plans what a target would write, and writes nothing.
+pub trait Planner: Send + Sync {
+    /// Returns the targets that are mirrored or suspended.
+    fn targets(&self) -> Vec<TargetKey>;
+
+    /// Returns what the rules of a target select, or `None` if it is not one of [`Self::targets`].
+    fn collections(&self, target: &TargetKey) -> Option<Vec<Collection>>;
+
+    /// Says whether a target mirrors the cluster that serves the views.
+    fn mirrors_own_cluster(&self, target: &TargetKey) -> bool;
+
+    /// Returns a type as the cluster of a target serves it.
+    fn served(&self, target: &TargetKey, type_id: &TypeId) -> Option<ServedType>;
+
+    /// Returns what the branch writer found out about the refusals of a target.
+    fn explanations(&self, target: &TargetKey) -> Option<Arc<Explanations>>;
+
+    /// Answers a question. Blocks: it reads the source cluster and the local store.
+    ///
+    /// # Errors
+    /// Says why there is no answer.
+    fn plan(&self, target: &TargetKey, question: &Question) -> Result<Plan, PlanError>;
+
+    /// Frees what was kept for further questions and has not been used for a while.
+    fn expire(&self);
+}
+
+/// What is to be planned.
+pub enum Question {
+    /// Everything that the rules select, without diffs.
+    All,
+    /// One live object, or its document if the rules select no such object.
+    Live(ResourceId),
+    /// A manifest, as if it were the live object.
+    Upsert(Map<String, Value>),
+    /// The deletion of the object that a manifest names.
+    Delete(Map<String, Value>),
+}
+
+/// Why a question has no answer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PlanError {
+    /// The cluster or the branch cannot be read at the moment.
+    Unavailable(String),
+    /// The manifest of the question cannot be used.
+    InvalidManifest(String),
+}
+
+/// The answer to a question.
+#[derive(Default)]
+pub struct Plan {
+    /// The commit that it was planned on; `None` in an empty repository.
+    pub commit: Option<CommitId>,
+    /// What becomes of each object.
+    pub objects: Vec<Planned>,
+}
+
+/// What becomes of one object.
+pub struct Planned {
+    /// The object.
+    pub id: ResourceId,
+    /// Its type.
+    pub served: Arc<ServedType>,
+    /// What happens to its document.
+    pub action: Action,
+    /// The main file.
+    pub path: Option<RepoPath>,
+    /// The files that change.
+    pub files: Vec<(RepoPath, FileAction)>,
+    /// What chose the path of a new document, and the template if there is one.
+    pub placement: Option<(&'static str, Option<String>)>,
+    /// The reason and the message, where nothing is written.
+    pub why: Option<(&'static str, String)>,
+    /// The unified diff; empty for [`Question::All`].
+    pub diff: String,
+    /// The details of a refusal; `None` for [`Question::All`].
+    pub refusal: Option<Box<Explanation>>,
+    /// Whether the answer depends on what the document in Git says.
+    pub compares_content: bool,
+}
+
+/// What happens to the document of an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+pub enum Action {
+    Create,
+    Update,
+    Delete,
+    None,
+    Refused,
+    LeftOut,
+    Retained,
+    Unknown,
+}
+
+/// What happens to a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum FileAction {
+    Create,
+    Modify,
+    Delete,
+}
+
+impl Planned {
+    /// Returns an answer that says nothing but the action.
+    pub fn new(id: ResourceId, served: Arc<ServedType>, action: Action) -> Self {
+        Self {
+            id,
+            served,
+            action,
+            path: None,
+            files: Vec::new(),
+            placement: None,
+            why: None,
+            diff: String::new(),
+            refusal: None,
+            compares_content: false,
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! What a preview needs of each target. Nothing here can send a message to an actor.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use board::{Reader, SourceView};
+use branch::TargetConfig;
+use branch::cycle::{Catalogs, Inspection};
+use manifests::Encryption;
+use model::TargetKey;
+use source::{Connection, TypeCatalogView};
+
+/// The targets whose branch writer and source both run. Cloning is cheap, and clones share their content.
+#[derive(Clone, Default)]
+pub struct Mirrors(Arc<ArcSwap<BTreeMap<TargetKey, Arc<Mirror>>>>);
+
+/// One target, between its source and its branch.
+pub struct Mirror {
+    /// Its settings.
+    pub config: TargetConfig,
+    /// For whom its sensitive objects are encrypted.
+    pub encryption: Option<Arc<Encryption>>,
+    /// What the Git job of its branch publishes.
+    pub branch: Arc<Inspection>,
+    /// What its source publishes.
+    pub source: Reader<SourceView>,
+    /// The types that its cluster serves.
+    pub types: Reader<TypeCatalogView>,
+    /// The same types and their defaults, as writes are planned with them.
+    pub catalogs: Arc<dyn Catalogs>,
+    /// The connection to its cluster.
+    pub connection: Connection,
+    /// The settings for that connection.
+    pub settings: Arc<source::Settings>,
+    /// The generation of its order and the incarnations of its branch writer and source.
+    pub(crate) stamp: [u64; 3],
+}
+
+impl Mirrors {
+    /// Returns the targets as they are now.
+    pub fn now(&self) -> Arc<BTreeMap<TargetKey, Arc<Mirror>>> {
+        self.0.load_full()
+    }
+
+    pub(crate) fn set(&self, mirrors: BTreeMap<TargetKey, Arc<Mirror>>) {
+        self.0.store(Arc::new(mirrors));
+    }
+}

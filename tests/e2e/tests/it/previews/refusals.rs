@@ -1,0 +1,255 @@
+//! Refusals explain their own fix, reviews answer, and neither shows a value to the wrong reader.
+
+use anyhow::{Result, ensure};
+use e2e::stage::{FOLDER, REPOSITORY, Setting, Stage};
+use serde_json::{Value, json};
+use testkit::{Kubectl, Process, Workbench, wait};
+
+use super::{
+    SECRETS, apply_diff, config_map, get, items, patch_target, printed, reader, run, start, text,
+    words,
+};
+
+const LIVE: &str = "yarrow-live-3b71";
+const IN_GIT: &str = "${TANSY_IN_GIT}";
+const NEIGHBOUR: &str = "campion-neighbour-90ad";
+const PASSWORD: &str = "foxglove-password-66e0";
+const PASSWORD_IN_BASE64: &str = "Zm94Z2xvdmUtcGFzc3dvcmQtNjZlMA";
+
+fn watch(workbench: &Workbench, name: &str, kubectl: &Kubectl, more: &str) -> Result<Process> {
+    let mut command = kubectl.command();
+    command.args(words(&format!("get refusal -w {more}")));
+    workbench.start(name, &mut command)
+}
+
+fn wait_printed(process: &Process, parts: &[&str]) -> Result<()> {
+    wait::until_ok(format!("a line with {parts:?}"), wait::GENEROUS, || {
+        let log = process.log();
+        let has_all = |line: &str| parts.iter().all(|part| line.contains(part));
+        ensure!(log.lines().any(has_all), "{log}");
+        Ok(())
+    })
+}
+
+/// Waits until there is exactly one refusal, of this scope, and the watch has shown it.
+fn refusal(stage: &Stage, watch: &Process, scope: &str) -> Result<Value> {
+    let found = wait::until_ok(
+        format!("a refusal of scope {scope}"),
+        wait::GENEROUS,
+        || {
+            let list = get(&stage.admin, "refusal")?;
+            match items(&list) {
+                [one] if one["status"]["scope"] == scope => Ok(one.clone()),
+                _ => anyhow::bail!("{list}"),
+            }
+        },
+    )?;
+    wait_printed(watch, &["ADDED", text(&found["metadata"]["name"])])?;
+    Ok(found)
+}
+
+fn wait_gone(watch: &Process, refusal: &Value) -> Result<()> {
+    wait_printed(watch, &["DELETED", text(&refusal["metadata"]["name"])])
+}
+
+fn review_of(object: &Value) -> Value {
+    json!({
+        "apiVersion": "views.configbutler.ai/v1alpha1", "kind": "PlacementReview",
+        "spec": {"gitTargetRef": {"name": "demo"}, "object": object},
+    })
+}
+
+fn review(kubectl: &Kubectl, review: &Value) -> Result<Value> {
+    let answer = kubectl.run_with_input(&words("create -f - -o json"), &review.to_string())?;
+    Ok(serde_json::from_str(&answer)?)
+}
+
+fn manifest(name: &str, key: &str, value: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {key: value}})
+}
+
+#[test]
+fn each_refusal_says_how_to_fix_it_and_then_disappears() -> Result<()> {
+    let in_the_way = format!("{FOLDER}/team-a/configmaps/blocked.yaml/other.yaml");
+    let setting = Setting {
+        seed: vec![
+            (
+                format!("{FOLDER}/edge.yaml"),
+                config_map("edge", "host", IN_GIT),
+            ),
+            (in_the_way, config_map("other", "a", "b")),
+        ],
+        ..Setting::default()
+    };
+    let mut stage = start(&setting, &json!({}))?;
+    let (admin, workbench) = (&stage.admin.clone(), Workbench::new("watch")?);
+    let watch = watch(&workbench, "table", admin, "--output-watch-events")?;
+    let clone = stage.git.clone(REPOSITORY)?;
+    let push_fix = |refusal: &Value| {
+        apply_diff(&clone, text(&refusal["status"]["fix"]["diff"]))?;
+        clone.commit("Apply the fix")?;
+        clone.pull_and_push()?;
+        wait_gone(&watch, refusal)
+    };
+
+    admin.apply(&config_map("edge", "host", LIVE))?;
+    let object = refusal(&stage, &watch, "object")?;
+    let status = &object["status"];
+    assert_eq!(status["reason"], "RenderDoesNotMatchLive", "{object}");
+    assert_eq!([&status["expected"], &status["live"]], [IN_GIT, LIVE]);
+    assert_eq!(status["field"], "data.host");
+    wait_printed(
+        &watch,
+        &["ConfigMap team-a/edge", "clusters/demo/edge.yaml:7"],
+    )?;
+    for what in ["gittarget demo", "events"] {
+        wait::until_ok("a pointer to the explanation", wait::GENEROUS, || {
+            let said = get(admin, what)?.to_string();
+            ensure!(said.contains("see kubectl get refusal -n team-a"), "{said}");
+            Ok(())
+        })?;
+    }
+    push_fix(&object)?;
+
+    clone.write(&format!("{FOLDER}/broken.yaml"), "a: [\n")?;
+    clone.commit("Break the folder")?;
+    clone.pull_and_push()?;
+    let folder = refusal(&stage, &watch, "folder")?;
+    assert_eq!(folder["status"]["issue"], "invalid-yaml", "{folder}");
+    push_fix(&folder)?;
+
+    admin.apply(&config_map("blocked", "a", "b"))?;
+    let placement = refusal(&stage, &watch, "placement")?;
+    let fix = &placement["status"]["fix"];
+    assert_eq!(fix["setting"], "spec.placement.byType[v1/configmaps]");
+    let by_type = json!({"v1/configmaps": fix["value"]});
+    patch_target(&stage, "demo", &json!({"placement": {"byType": by_type}}))?;
+    wait_gone(&watch, &placement)?;
+    run(
+        admin,
+        "wait branchstatus/main --for=condition=Published --timeout=120s",
+    )?;
+    stage.wait_file("team-a/configmaps-blocked.yaml", |_| true)?;
+    stage.stop_operator()
+}
+
+#[test]
+fn reviews_answer_and_values_reach_only_those_who_may_get_the_object() -> Result<()> {
+    let pair = [
+        config_map("neighbour", "word", NEIGHBOUR),
+        config_map("open", "word", "old"),
+    ];
+    let setting = Setting {
+        seed: vec![
+            (
+                format!("{FOLDER}/edge.yaml"),
+                config_map("edge", "host", IN_GIT),
+            ),
+            (format!("{FOLDER}/pair.yaml"), pair.join("---\n")),
+        ],
+        prune: "Never".to_owned(),
+        ..Setting::default()
+    };
+    let mut stage = start(&setting, &json!({}))?;
+    let (admin, workbench) = (&stage.admin.clone(), Workbench::new("watch")?);
+    let carol = &reader(&stage, "carol", "open")?;
+    let carols_watch = watch(&workbench, "carol", carol, "-o json")?;
+    let admins_watch = watch(&workbench, "admin", admin, "-o json")?;
+    let secret = json!({
+        "apiVersion": "v1", "kind": "Secret", "stringData": {"password": PASSWORD},
+        "metadata": {"name": "database", "namespace": "team-a", "labels": {"mirrored": "true"}},
+    });
+    admin.apply(&format!("{SECRETS}---\n{secret}"))?;
+    admin.apply(&config_map("edge", "host", LIVE))?;
+    for watch in [&carols_watch, &admins_watch] {
+        wait_printed(watch, &["demo.configmaps.team-a.edge"])?;
+        wait_printed(watch, &["demo.secrets.team-a.database"])?;
+    }
+    reviews_answer(admin)?;
+
+    let everything = |kubectl: &Kubectl, watch: &Process| -> Result<String> {
+        let mut seen = watch.log();
+        for arguments in [
+            "get gitops -o yaml",
+            "get refusal -o wide --sort-by=.status.reason",
+            "describe refusal",
+            "get pp demo.configmaps.team-a.edge demo.secrets.team-a.database -o yaml",
+        ] {
+            seen += &printed(kubectl, arguments, "")?;
+        }
+        let mut deletion = review_of(&manifest("edge", "a", "b"));
+        deletion["spec"]["operation"] = json!("Delete");
+        for asked in [
+            review_of(&manifest("edge", "host", "guess")),
+            review_of(&manifest("neighbour", "word", "guess")),
+            review_of(&secret),
+            deletion,
+        ] {
+            seen += &review(kubectl, &asked)?.to_string();
+        }
+        Ok(seen)
+    };
+    let by_admin = everything(admin, &admins_watch)?;
+    let by_carol = everything(carol, &carols_watch)?;
+    assert!(admins_watch.log().contains(LIVE));
+    for value in [LIVE, IN_GIT, NEIGHBOUR] {
+        assert!(by_admin.contains(value), "{value}");
+        assert!(!by_carol.contains(value), "{value}: {by_carol}");
+    }
+    for value in [PASSWORD, PASSWORD_IN_BASE64] {
+        assert!(!by_admin.contains(value) && !by_carol.contains(value));
+    }
+    let warning =
+        "Warning: some content is hidden: to see it you need permission to get configmaps/edge";
+    assert!(by_carol.contains(warning), "{by_carol}");
+
+    // A right guess and a wrong one get the same answer.
+    let guess = |value| review(carol, &review_of(&manifest("neighbour", "word", value)));
+    assert_eq!(guess(NEIGHBOUR)?, guess("wrong")?);
+    // The object that she may get has a diff, which stops at its own document.
+    let open = review(carol, &review_of(&manifest("open", "word", "new")))?;
+    let diff = text(&open["status"]["diff"]);
+    assert!(diff.contains("-  word: old\n+  word: new\n"), "{open}");
+    assert!(!diff.contains(NEIGHBOUR), "{diff}");
+    stage.stop_operator()
+}
+
+fn reviews_answer(admin: &Kubectl) -> Result<()> {
+    let asked = review_of(&manifest("fresh", "a", "b"));
+    let create = |more: &str, asked: &Value| {
+        printed(admin, &format!("create -f - {more}"), &asked.to_string())
+    };
+    let diff = create("-o jsonpath={.status.diff}", &asked)?;
+    let header = "--- /dev/null\n+++ b/clusters/demo/team-a/configmaps/fresh.yaml\n";
+    assert!(diff.starts_with(header), "{diff}");
+    assert!(diff.ends_with("+  a: b\n"), "{diff}");
+    let dry = create("--dry-run=server -o jsonpath={.status.diff}", &asked)?;
+    assert_eq!(dry, diff);
+    assert_eq!(review(admin, &asked)?["status"]["selected"], true);
+    let unlabelled = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "other"}});
+    let status = review(admin, &review_of(&unlabelled))?["status"].take();
+    assert_eq!(status["selected"], false);
+    assert_eq!(status["refusal"]["reason"], "EncryptionNotConfigured");
+
+    let with = |pointer: &str, key: &str, value: Value| {
+        let mut changed = asked.clone();
+        changed.pointer_mut(pointer).unwrap()[key] = value;
+        changed
+    };
+    let odd = with("/spec", "colour", json!("red"));
+    let no_target = with("/spec/gitTargetRef", "name", json!("none"));
+    let no_kind = with("/spec/object", "kind", json!("Nothing"));
+    let no_operation = with("/spec", "operation", json!("Patch"));
+    for (validate, asked, said) in [
+        ("strict", &odd, "strict decoding error: unknown field"),
+        ("warn", &odd, "Warning: unknown field"),
+        ("false", &odd, "created"),
+        ("strict", &no_target, "does not exist or is not active"),
+        ("strict", &no_kind, "does not serve kind Nothing"),
+        ("strict", &no_operation, "supported values"),
+    ] {
+        let answer = create(&format!("--validate={validate}"), asked)?;
+        assert!(answer.contains(said), "{said}: {answer}");
+    }
+    Ok(())
+}
