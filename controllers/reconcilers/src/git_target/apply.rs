@@ -61,9 +61,12 @@ async fn bring_about(
         context.fleet.refresh(&order.branch).await?;
         context.fleet.resync(&observed.key, None).await?;
     }
-    memory
-        .resynced
-        .retain(|_, asked| observed.now < *asked + super::decide::RESYNC_TIMEOUT);
+    // A request that has been served must not delay the next one.
+    let wanted = super::gates::target_view(observed).map(|view| &view.resync_needed);
+    memory.resynced.retain(|collection, asked| {
+        wanted.is_some_and(|wanted| wanted.contains(collection))
+            && observed.now < *asked + super::decide::RESYNC_TIMEOUT
+    });
     for collection in &decision.resync {
         context
             .fleet

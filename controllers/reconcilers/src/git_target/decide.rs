@@ -78,8 +78,8 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         resync: wanted.iter().filter(due).cloned().collect(),
         mirror,
         next: match summary {
-            Summary::Ready => settings.steady,
-            Summary::Reconciling | Summary::Stalled => settings.converging,
+            Summary::Ready if wanted.is_empty() => settings.steady,
+            Summary::Ready | Summary::Reconciling | Summary::Stalled => settings.converging,
         },
     }
 }

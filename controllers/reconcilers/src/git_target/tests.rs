@@ -574,7 +574,9 @@ fn a_fresh_snapshot_is_asked_for_once_in_a_while() {
     };
     assert_eq!(decision(&asked(BTreeMap::new())).resync, [collection()]);
     let recently = BTreeMap::from([(collection(), NOW - 1_000)]);
-    assert!(decision(&asked(recently)).resync.is_empty());
+    let postponed = decision(&asked(recently));
+    assert!(postponed.resync.is_empty());
+    assert!(postponed.next < decision(&running()).next);
 }
 
 #[test]
