@@ -16,6 +16,9 @@ pub struct Explanations {
     pub issues: Vec<Arc<Explanation>>,
     /// For refused objects.
     pub objects: BTreeMap<ResourceId, Arc<Explanation>>,
+    /// Those that recent plans ended or replaced, newest first. A branch's view lists a refusal until
+    /// the cycle is over, and until then it keeps its details.
+    pub ended: Vec<Arc<Explanation>>,
 }
 
 /// A refusal with its details.
@@ -95,6 +98,13 @@ impl Explanation {
 impl Explanations {
     /// Finds the explanation of exactly this refusal.
     pub fn of(&self, refusal: &Refusal) -> Option<&Explanation> {
+        let mut ended = self.ended.iter().map(|one| &**one);
+        self.current(refusal)
+            .or_else(|| ended.find(|one| one.refusal == *refusal))
+    }
+
+    /// Finds it only if no later plan has ended the refusal.
+    pub fn current(&self, refusal: &Refusal) -> Option<&Explanation> {
         let of_object = refusal.object.as_ref().and_then(|id| self.objects.get(id));
         let mut candidates = of_object.into_iter().chain(&self.issues);
         let found = candidates.find(|one| one.refusal == *refusal);

@@ -3,11 +3,13 @@
 //! Context lines come only from the object's own document, so a hunk may have none; `git apply` takes
 //! such a diff with `--unidiff-zero`.
 
+use std::collections::HashSet;
 use std::ops::Range;
 
 use model::{Content, FileEntry, FileTree, ReadError, ResourceId};
 use similar::{ChangeTag, TextDiff};
 
+use crate::encoding::as_utf8;
 use crate::folder::Folder;
 use crate::plan::{FileContent, FileEdit, Policy};
 
@@ -46,13 +48,14 @@ impl DiffBase<'_> {
             Some(FileEntry::Regular { content, .. }) => Some(self.tree.contents.read(content)?),
             _ => None,
         };
+        let text = |bytes: &[u8]| String::from_utf8_lossy(&as_utf8(bytes)).into_owned();
         let old = match &before {
-            Some(Content::Bytes(bytes)) => String::from_utf8_lossy(bytes),
-            Some(Content::TooLarge { .. }) | None => "".into(),
+            Some(Content::Bytes(bytes)) => text(bytes),
+            Some(Content::TooLarge { .. }) | None => String::new(),
         };
         let new = match &edit.content {
-            FileContent::Plain(bytes) => String::from_utf8_lossy(bytes),
-            FileContent::Encrypted(_) | FileContent::Removed => "".into(),
+            FileContent::Plain(bytes) => text(bytes),
+            FileContent::Encrypted(_) | FileContent::Removed => String::new(),
         };
         let name = |side: char, exists: bool| match exists {
             true => format!("{side}/{}", edit.path),
@@ -73,11 +76,21 @@ impl DiffBase<'_> {
         if edit.held_secret || (is_sensitive && removes) {
             return Ok(format!("{header}Content with a secret differs\n"));
         }
-        let document = object.and_then(|id| self.folder.accept().ok()?.find(id));
-        let own = match document.filter(|document| document.path == edit.path && !is_sensitive) {
-            Some(document) => document_around(&old, document.name_line as usize),
+        let (Some(id), Ok(folder)) = (object, self.folder.accept()) else {
+            return Ok(header + &hunks(&lines, &(0..0)));
+        };
+        let document = folder.find(id).filter(|one| one.path == edit.path);
+        let others: Vec<usize> = (folder.documents_of(&edit.path).unwrap_or_default().iter())
+            .filter(|one| document.is_none_or(|own| (own.index, own.item) != (one.index, one.item)))
+            .map(|one| (one.line as usize).saturating_sub(1))
+            .collect();
+        let own = match document.filter(|_| !is_sensitive) {
+            Some(one) => own_lines(&old, one.line as usize, one.name_line as usize, &others),
             None => 0..0,
         };
+        if removes_foreign_line(&lines, &old[own.clone()], !others.is_empty()) {
+            return Ok(format!("{header}Lines shared with other objects differ\n"));
+        }
         Ok(header + &hunks(&lines, &own))
     }
 }
@@ -109,6 +122,39 @@ fn compare<'a>(old: &[&'a str], new: &[&'a str]) -> Vec<Line<'a>> {
         line
     };
     tags.map(line).collect()
+}
+
+/// Returns the indexes of the lines that belong to one document alone. `start` and `name` are its lines,
+/// counted from 1; `others` are the indexes at which the other documents of the file start.
+fn own_lines(lines: &[&str], start: usize, name: usize, others: &[usize]) -> Range<usize> {
+    let around = document_around(lines, name);
+    if !others.iter().any(|other| around.contains(other)) {
+        return around;
+    }
+    // The items of a List and the values of a JSON stream have no separators, and may share a line.
+    let start = start.saturating_sub(1);
+    let end = others.iter().copied().filter(|other| *other >= start).min();
+    let first = lines.get(start).copied().unwrap_or_default();
+    let first = first.trim_start_matches([' ', '\t', '-']);
+    if !around.contains(&start) || (first.contains('{') && !first.starts_with('{')) {
+        return 0..0;
+    }
+    start..end.map_or(around.end, |end| end.min(around.end))
+}
+
+/// Says whether a diff would show a line of another object as removed.
+fn removes_foreign_line(lines: &[Line<'_>], own: &[&str], has_other_documents: bool) -> bool {
+    let own: HashSet<&str> = own.iter().copied().collect();
+    let with_tag = |tag| lines.iter().filter(move |line| line.tag == tag);
+    let mut foreign = with_tag(ChangeTag::Delete)
+        .filter(|line| !own.contains(line.text) && !["", "---"].contains(&line.text.trim()));
+    // A last line without a line break is removed and added again when something is appended.
+    let only_gets_a_break = |line: &Line<'_>| {
+        !line.text.ends_with('\n')
+            && with_tag(ChangeTag::Insert)
+                .any(|added| added.text.trim_end() == line.text.trim_end())
+    };
+    foreign.any(|line| has_other_documents || only_gets_a_break(line))
 }
 
 /// Returns the indexes of the lines between the separators around a line, which is counted from 1.
@@ -179,5 +225,25 @@ mod tests {
             diff(old, "first: 1\n---\nlast: 1\n", Some(3)),
             "@@ -3,3 +2,0 @@\n-name: own\n-key: a\n----\n"
         );
+    }
+
+    #[test]
+    fn items_of_a_list_own_only_the_lines_that_they_do_not_share() {
+        let block = ["items:\n", "- name: a\n", "  key: 1\n", "- name: b\n"];
+        assert_eq!(own_lines(&block, 2, 2, &[3]), 1..3);
+        assert_eq!(own_lines(&block, 4, 4, &[1]), 3..4);
+        let flow = ["items: [{name: a,\n", "  key: 1}, {name: b}]\n"];
+        assert!(own_lines(&flow, 2, 2, &[0]).is_empty());
+        assert!(own_lines(&["{name: a} {name: b}\n"], 1, 1, &[0]).is_empty());
+    }
+
+    #[test]
+    fn a_line_of_another_object_is_never_shown_as_removed() {
+        let appended = compare(&["key: a"], &["key: a\n", "---\n", "key: b\n"]);
+        assert!(removes_foreign_line(&appended, &[], true));
+        assert!(removes_foreign_line(&appended, &[], false));
+        let old = ["kind: A\n", "name: a\n", "---\n", "kind: A\n", "name: b\n"];
+        let removed = compare(&old, &old[3..]);
+        assert!(!removes_foreign_line(&removed, &old[..2], true));
     }
 }

@@ -117,7 +117,10 @@ impl Inspection {
         let explained = |refusal: &Refusal, details| {
             Arc::new(Explanation {
                 commit: commit.cloned(),
-                since: known.of(refusal).and_then(|before| before.since).or(now),
+                since: known
+                    .current(refusal)
+                    .and_then(|before| before.since)
+                    .or(now),
                 ..explain(refusal, details, base)
             })
         };
@@ -150,6 +153,10 @@ impl Inspection {
             }
             next.objects.append(&mut new);
         }
+        let before = known.issues.iter().chain(known.objects.values());
+        let ended = before.filter(|one| next.current(&one.refusal).is_none());
+        let ended = ended.chain(&known.ended).take(MAX_EXPLAINED);
+        next.ended = ended.cloned().collect();
         lock(&self.explanations).insert(target.clone(), Arc::new(next));
     }
 }
