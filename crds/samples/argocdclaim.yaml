@@ -1,4 +1,4 @@
-# Holds the Argo CD Application that syncs the folder. It does nothing until a GitTarget names it.
+# Accepted by the API server; this kind has no controller yet.
 apiVersion: configbutler.ai/v1alpha3
 kind: ArgoCDClaim
 metadata:

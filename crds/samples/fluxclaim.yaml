@@ -1,4 +1,4 @@
-# Holds the Flux Kustomization that applies the folder. It does nothing until a GitTarget names it.
+# Accepted by the API server; this kind has no controller yet.
 apiVersion: configbutler.ai/v1alpha3
 kind: FluxClaim
 metadata:

@@ -1,4 +1,4 @@
-//! What the two applier claims report alike: the operation that was asked of the applier.
+//! The status that FluxClaim and ArgoCDClaim share: the operation requested from the applier.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::core::Rule;
@@ -22,13 +22,12 @@ pub(crate) fn catch_up_bounds() -> Rule {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Operation {
-    /// How far it is. Requested, Running, Settling and Unresolved are in flight; Succeeded and Failed are
-    /// complete.
+    /// Requested, Running, Settling and Unresolved are in progress; Succeeded and Failed are final.
     pub phase: OperationPhase,
-    /// Why it was asked for; absent when the applier was set going by somebody else.
+    /// Why the apply was requested. Absent if somebody else triggered it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<OperationReason>,
-    /// The commit that was asked for.
+    /// The requested commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
     /// Identifies the request in the applier's own status.
@@ -37,13 +36,13 @@ pub struct Operation {
     /// Flux only: identifies the suspend that follows the apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspend_token: Option<String>,
-    /// The revision that the applier says it applied.
+    /// The revision that the applier reports as applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_revision: Option<String>,
-    /// When it was asked for.
+    /// When the apply was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_at: Option<Time>,
-    /// When it was seen to be complete.
+    /// When the apply was observed to be complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
 }

@@ -12,7 +12,7 @@ use crate::duration::GoDuration;
 use crate::references::NamespacedReference;
 use crate::schema;
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::text("Application", ".spec.applicationRef.name"),
     Column::READY,
@@ -27,7 +27,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What an ArgoCDClaim asks for.
+/// Desired state of an ArgoCDClaim.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -37,44 +37,44 @@ pub(crate) const COLUMNS: &[Column] = &[
     namespaced,
     status = "ArgoCDClaimStatus",
     derive = "PartialEq",
-    doc = "ArgoCDClaim holds an Argo CD Application, so that GitOps Reverser decides when it syncs."
+    doc = "ArgoCDClaim is reserved for controlling when an Argo CD Application syncs. It has no controller yet."
 )]
 #[serde(rename_all = "camelCase")]
 pub struct ArgoCDClaimSpec {
-    /// The KubeProvider whose cluster holds the Application. Its grants have to admit this namespace.
+    /// The KubeProvider for the Application's cluster. Its allowedApplierClaims must allow this namespace.
     #[schemars(extend("x-kubernetes-validations" = [schema::immutable("kubeProviderRef")]))]
     pub kube_provider_ref: NamespacedReference,
     /// The Application that syncs the folders of the GitTargets that name this claim.
     #[schemars(extend("x-kubernetes-validations" = [schema::immutable("applicationRef")]))]
     pub application_ref: NamespacedReference,
-    /// How long the Application may stay behind the branch after a push of our own before it is asked to
-    /// catch up. 0s never asks for that: a sync runs the Application's hooks.
+    /// How long after a push to wait before asking the Application to sync. 0s disables this, because a sync runs
+    /// the Application's hooks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "0s", "x-kubernetes-validations" = [catch_up_bounds()]))]
     pub catch_up_after: Option<GoDuration>,
 }
 
-/// What is known about an ArgoCDClaim.
+/// Observed state of an ArgoCDClaim.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ArgoCDClaimStatus {
-    /// What holds and what does not.
+    /// Current conditions of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The generation of the spec that this status speaks about.
+    /// The metadata.generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// What the Application syncs, as last read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<ArgoCDSource>,
-    /// The last sync that was asked for.
+    /// The last requested sync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<Operation>,
-    /// Whether a sync wrote over a later edit, so that the cluster runs the older value until a Repair.
+    /// Whether a sync overwrote a newer edit, so that the cluster has the older value until it is repaired.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair_pending: Option<bool>,
-    /// The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+    /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
 }

@@ -10,7 +10,7 @@ use crate::conditions::ConditionType;
 use crate::references::{FullReference, label_selector};
 use crate::watch_rule::{WatchRuleStatus, resources};
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::text("Target", ".spec.gitTargetRef.name"),
     Column::READY,
@@ -23,7 +23,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What a ClusterWatchRule asks for.
+/// Desired state of a ClusterWatchRule.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -38,7 +38,7 @@ pub(crate) const COLUMNS: &[Column] = &[
 pub struct ClusterWatchRuleSpec {
     /// The GitTarget that these rules feed.
     pub git_target_ref: FullReference,
-    /// What to watch. A resource that any of the rules selects is watched.
+    /// Resources to watch. An object is mirrored if any rule selects it.
     #[schemars(length(min = 1, max = 64))]
     pub rules: Vec<ClusterResourceRule>,
 }
@@ -50,16 +50,16 @@ pub struct ClusterResourceRule {
     /// Plural names of the cluster-scoped resources, such as clusterroles, or * for all.
     #[schemars(schema_with = "resources")]
     pub resources: Vec<String>,
-    /// API groups; "" is the core group and * is every group. Omitted, the group follows from the name, and
-    /// a name that several groups serve selects nothing.
+    /// API groups; "" is the core group and * is every group. If omitted, the group is inferred from the resource
+    /// name, and an ambiguous name selects nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(max = 253)))]
     pub api_groups: Option<Vec<String>>,
-    /// API versions; * is every served version. Omitted, it is the preferred served version.
+    /// API versions; * is every served version. Defaults to the preferred version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(max = 63)))]
     pub api_versions: Option<Vec<String>>,
-    /// Label selector that the API server applies to this item's list and watch. Omitted, every object.
+    /// Label selector for the objects to mirror. If omitted, all objects are selected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "label_selector")]
     pub object_selector: Option<LabelSelector>,

@@ -1,4 +1,4 @@
-//! CommitRequest: saves its author's commit window now.
+//! CommitRequest: commits its author's pending changes on demand.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResource;
@@ -13,7 +13,7 @@ use crate::references::NamespacedReference;
 use crate::schema;
 use crate::words::words;
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::READY,
     Column::REASON,
@@ -24,7 +24,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What a CommitRequest asks for.
+/// Desired state of a CommitRequest.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -34,7 +34,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     namespaced,
     status = "CommitRequestStatus",
     derive = "PartialEq",
-    doc = "CommitRequest saves its author's writes to a GitTarget now, in one commit with its own message."
+    doc = "CommitRequest commits its author's pending changes to a GitTarget now, with its own message."
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -45,9 +45,9 @@ pub(crate) const COLUMNS: &[Column] = &[
         .field_path(".whenNothingToCommit"),
 ]))]
 pub struct CommitRequestSpec {
-    /// The GitTarget whose commit window is saved. On a source cluster the namespace has to be given.
+    /// The GitTarget to commit to. In a source cluster, the namespace is required.
     pub git_target_ref: NamespacedReference,
-    /// The commit message, taken as it is. Omitted, the target's templates phrase the commit.
+    /// The commit message, used literally. If omitted, the target's templates apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(min = 1, max = 1024),
@@ -59,14 +59,14 @@ pub struct CommitRequestSpec {
         ])
     )]
     pub message: Option<String>,
-    /// Which window is attached to, and when it closes.
+    /// Which commit window to attach to, and when to close it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<RequestWindow>,
-    /// What follows when there is nothing to commit. CommitEmpty records the message in an empty commit.
+    /// What to do if there is nothing to commit. CommitEmpty records the message in an empty commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Resolve"))]
     pub when_nothing_to_commit: Option<WhenNothingToCommit>,
-    /// When the applier is asked to apply the save. AfterPush asks right after the push.
+    /// When to ask the applier to apply the commit. It needs an applier claim, which is not implemented yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "AsDefinedOnClaim"))]
     pub catch_up: Option<CatchUp>,
@@ -95,11 +95,11 @@ pub struct RequestWindow {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "5s", "x-kubernetes-validations" = [schema::at_most("5m")]))]
     pub attach_timeout: Option<GoDuration>,
-    /// Closes the window after this much silence. Omitted, silence does not close it.
+    /// Closes the window after this long without a change. If omitted, only maxDuration applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = [schema::at_most("5m")]))]
     pub idle_timeout: Option<GoDuration>,
-    /// Closes the window this long after the attach, however much keeps arriving.
+    /// Closes the window this long after attaching, even if changes keep arriving.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "2s", "x-kubernetes-validations" = [schema::at_most("5m")]))]
     pub max_duration: Option<GoDuration>,
@@ -135,27 +135,27 @@ words! {
     }
 }
 
-/// What is known about a CommitRequest.
+/// Observed state of a CommitRequest.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommitRequestStatus {
-    /// What holds and what does not.
+    /// Current conditions of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The generation of the spec that this status speaks about.
+    /// The metadata.generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Who created the request, as the audit facts of its cluster say.
+    /// The user who created the request, according to the audit log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
     /// The branch that the commit is on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
-    /// The commit, empty or not, that holds the save.
+    /// The commit that contains the saved changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
-    /// The revision with the commit in it that the applier says it applied.
+    /// The revision that the applier reports as applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_revision: Option<String>,
 }

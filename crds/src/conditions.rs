@@ -1,58 +1,58 @@
-//! Condition types and reasons: the words by which every kind says how it is.
+//! Condition types and reasons.
 //!
-//! One closed set for all kinds, so that the same word means the same thing everywhere and a reason that
-//! nobody documented cannot be written. Which reason belongs to which condition is the reconcilers' affair.
+//! All kinds share one closed set, so a reason means the same everywhere. `docs/troubleshooting.md` explains each
+//! reason, and the reference pages show the doc comments of the condition types.
 
 use crate::words::words;
 
 words! {
-    /// What a condition is about.
+    /// The type of a condition.
     pub enum ConditionType {
-        /// Sums up all other conditions.
+        /// Summary of all other conditions.
         Ready = "Ready",
-        /// Progress goes on without anybody's help.
+        /// The operator is making progress or retrying.
         Reconciling = "Reconciling",
-        /// A person has to repair something first.
+        /// The operator cannot continue until somebody fixes the problem.
         Stalled = "Stalled",
-        /// The spec and what it refers to are fit for use.
+        /// The spec and its references are valid.
         Validated = "Validated",
-        /// The audit route of a KubeProvider has delivered at least once.
+        /// Audit events have arrived on the audit route at least once.
         AuditFactsReceived = "AuditFactsReceived",
         /// The CommitRequests of a source cluster are served.
         CommitRequestsServed = "CommitRequestsServed",
         /// Sensitive resources can be encrypted.
         EncryptionConfigured = "EncryptionConfigured",
-        /// Accepted changes of a GitBranch are kept on the disk until they are published.
+        /// Accepted changes are stored on disk until they are pushed.
         JournalWritten = "JournalWritten",
-        /// The GitBranch of a GitTarget holds its branch and is ready.
+        /// The GitBranch owns its branch and is ready.
         GitBranchReady = "GitBranchReady",
-        /// The KubeProvider of a GitTarget is ready.
+        /// The KubeProvider is ready.
         KubeProviderReady = "KubeProviderReady",
-        /// The source cluster answers.
+        /// The source cluster responds.
         SourceClusterReachable = "SourceClusterReachable",
-        /// Every watch is past its initial replay.
+        /// Every watch has finished its initial replay.
         StreamsRunning = "StreamsRunning",
         /// The folder in Git is safe to write.
         GitPathAccepted = "GitPathAccepted",
-        /// The folder, rendered, agrees with the live objects.
+        /// No substitution token in Git differs from its live value.
         RenderMatchesLive = "RenderMatchesLive",
-        /// The shape of the folder is known.
+        /// The folder has at most one render root.
         LayoutResolved = "LayoutResolved",
-        /// The applier claim of a GitTarget is ready and applies this folder's branch.
+        /// The applier claim is ready. Unknown until claims are implemented.
         ApplierClaimReady = "ApplierClaimReady",
-        /// The selection of a rule names types that can be watched.
+        /// The rule selects types that can be watched.
         ResourcesResolved = "ResourcesResolved",
-        /// The GitTarget of a rule can write.
+        /// The GitTarget is ready.
         GitTargetReady = "GitTargetReady",
-        /// The grants let a rule watch the namespaces it names.
+        /// The grants allow the source namespaces of the rule.
         SourceNamespaceAuthorized = "SourceNamespaceAuthorized",
         /// An applier claim found an applier that it may hold.
         Configured = "Configured",
         /// An applier claim decides when its applier applies.
         InControl = "InControl",
-        /// The commit of a CommitRequest is on the remote.
+        /// The commit is on the remote.
         Pushed = "Pushed",
-        /// The applier caught up with the commit of a CommitRequest.
+        /// The applier has applied the commit.
         Applied = "Applied",
     }
 }

@@ -12,7 +12,7 @@ use crate::duration::GoDuration;
 use crate::references::{FullReference, NamespacedReference};
 use crate::schema;
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::text("Kustomization", ".spec.kustomizationRef.name"),
     Column::READY,
@@ -27,7 +27,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What a FluxClaim asks for.
+/// Desired state of a FluxClaim.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -37,44 +37,43 @@ pub(crate) const COLUMNS: &[Column] = &[
     namespaced,
     status = "FluxClaimStatus",
     derive = "PartialEq",
-    doc = "FluxClaim holds a Flux Kustomization, so that GitOps Reverser decides when it applies."
+    doc = "FluxClaim is reserved for controlling when a Flux Kustomization applies. It has no controller yet."
 )]
 #[serde(rename_all = "camelCase")]
 pub struct FluxClaimSpec {
-    /// The KubeProvider whose cluster holds the Kustomization. Its grants have to admit this namespace.
+    /// The KubeProvider for the Kustomization's cluster. Its allowedApplierClaims must allow this namespace.
     #[schemars(extend("x-kubernetes-validations" = [schema::immutable("kubeProviderRef")]))]
     pub kube_provider_ref: NamespacedReference,
     /// The Kustomization that applies the folders of the GitTargets that name this claim.
     #[schemars(extend("x-kubernetes-validations" = [schema::immutable("kustomizationRef")]))]
     pub kustomization_ref: NamespacedReference,
-    /// How long the Kustomization may stay behind the branch after a push of our own before it is asked to
-    /// catch up. 0s never asks for that.
+    /// How long after a push to wait before asking the Kustomization to reconcile. 0s disables this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "1m", "x-kubernetes-validations" = [catch_up_bounds()]))]
     pub catch_up_after: Option<GoDuration>,
 }
 
-/// What is known about a FluxClaim.
+/// Observed state of a FluxClaim.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FluxClaimStatus {
-    /// What holds and what does not.
+    /// Current conditions of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The generation of the spec that this status speaks about.
+    /// The metadata.generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// What the Kustomization applies, as last read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<FluxSource>,
-    /// The last apply that was asked for.
+    /// The last requested apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<Operation>,
-    /// Whether an apply wrote over a later edit, so that the cluster runs the older value until a Repair.
+    /// Whether an apply overwrote a newer edit, so that the cluster has the older value until it is repaired.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair_pending: Option<bool>,
-    /// The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+    /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
 }
@@ -92,19 +91,19 @@ pub struct FluxSource {
     /// The branch that it follows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
-    /// What else applies the same GitRepository and is held by no FluxClaim. For information only.
+    /// Other unclaimed appliers of the same GitRepository. For information only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub also_applied_by: Option<Vec<OtherApplier>>,
 }
 
-/// An applier that nobody holds.
+/// An unclaimed applier.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OtherApplier {
-    /// Its kind.
+    /// Kind of the applier.
     pub kind: String,
-    /// Its namespace.
+    /// Namespace of the applier.
     pub namespace: String,
-    /// Its name.
+    /// Name of the applier.
     pub name: String,
 }

@@ -1,4 +1,4 @@
-//! GitBranch: one branch of a repository, held for every GitTarget that writes it.
+//! GitBranch: the claim on one branch of a repository, shared by the GitTargets that write to it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::CustomResource;
@@ -13,7 +13,7 @@ use crate::references::NamespacedReference;
 use crate::schema;
 use crate::words::words;
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::text("Provider", ".spec.gitProviderRef.name"),
     Column::text("ProviderNamespace", ".spec.gitProviderRef.namespace"),
@@ -27,7 +27,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What a GitBranch asks for.
+/// Desired state of a GitBranch.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -37,28 +37,28 @@ pub(crate) const COLUMNS: &[Column] = &[
     namespaced,
     status = "GitBranchStatus",
     derive = "PartialEq",
-    doc = "GitBranch is one branch of a GitProvider's repository, and holds it for every GitTarget that writes it."
+    doc = "GitBranch claims one branch of a GitProvider's repository for the GitTargets that write to it."
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = [schema::immutable_optional("parentBranch")]))]
 pub struct GitBranchSpec {
-    /// The GitProvider whose repository and credential write this branch. One of its grants has to admit
-    /// this namespace and this branch.
+    /// The GitProvider with the repository and credential. Its allowedGitBranches must allow this namespace and
+    /// branch.
     #[schemars(extend("x-kubernetes-validations" = [schema::immutable("gitProviderRef")]))]
     pub git_provider_ref: NamespacedReference,
-    /// The branch to write, without refs/heads/. One GitBranch at a time holds a branch of a repository.
+    /// The branch to write, without refs/heads/. Only one GitBranch can own a branch of a repository.
     #[schemars(
         length(min = 1, max = 244),
         extend("x-kubernetes-validations" = [schema::immutable("branch"), branch_name()])
     )]
     pub branch: String,
-    /// The branch from which a branch that the remote does not have yet is created; it is only read.
-    /// Omitted, it is the remote's default branch.
+    /// The branch to start from if the branch does not exist yet. It is never written. Defaults to the remote's
+    /// default branch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 244), extend("x-kubernetes-validations" = [branch_name()]))]
     pub parent_branch: Option<String>,
-    /// Which namespaces' GitTargets may write through this branch. Omitted, this branch's own namespace; an
-    /// empty list admits nobody.
+    /// Grants that allow GitTargets to write to this branch. By default, those in this namespace are allowed. An
+    /// empty list allows nobody.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 64),
@@ -82,58 +82,58 @@ fn branch_name() -> Rule {
     .message("not a name that Git accepts for a branch")
 }
 
-/// What is known about a GitBranch.
+/// Observed state of a GitBranch.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GitBranchStatus {
-    /// What holds and what does not.
+    /// Current conditions of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The generation of the spec that this status speaks about.
+    /// The metadata.generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The repository in its normalised spelling, one half of the key that one GitBranch holds.
+    /// The normalized repository URL, used to detect conflicting GitBranches.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<String>,
-    /// Where the branch is on the remote, as last proved.
+    /// The last verified state of the branch on the remote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remote: Option<Remote>,
-    /// How many GitTargets name this GitBranch, from any namespace.
+    /// Number of GitTargets, in any namespace, that refer to this GitBranch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub git_target_count: Option<i32>,
-    /// When a GitReceiver last delivered a push to this branch. It records receipt, not what was found.
+    /// When a GitReceiver last received a push notification for this branch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_push_notice_at: Option<Time>,
-    /// The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+    /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
 }
 
-/// Where a branch is on its remote.
+/// The state of a branch on the remote.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Remote {
-    /// The commit that the branch is at; empty while the branch is not on the remote.
+    /// The tip of the branch. Empty if the branch does not exist on the remote.
     pub commit: String,
-    /// When that was last proved.
+    /// When the tip was last verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_verified_at: Option<Time>,
-    /// What proved it: Push is a ref update of ours that the server accepted, Fetch is a look.
+    /// How the tip was verified: by a successful Push, or by reading the remote (Fetch).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verified_by: Option<VerifiedBy>,
-    /// What the branch would be created from; only while the branch is not on the remote.
+    /// The branch to start from. Set only while the branch does not exist on the remote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<Parent>,
 }
 
 words! {
-    /// What proved where a branch is.
+    /// How the tip of a branch was verified.
     pub enum VerifiedBy {
         /// The server accepted a ref update of ours.
         Push = "Push",
-        /// A look at the remote.
+        /// The remote's refs were read.
         Fetch = "Fetch",
     }
 }
@@ -142,8 +142,7 @@ words! {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Parent {
-    /// Found is a branch to build on, Missing is one that the remote does not have, Unborn is an empty
-    /// repository in which the first commit starts the history.
+    /// Found if the parent exists, Missing if it does not, or Unborn if the repository is empty.
     pub state: ParentState,
     /// The parent branch: the configured one, or the remote's default branch.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! GitProvider: a repository, its credential, and who may claim its branches.
+//! GitProvider: a Git repository, its credential, and who may claim its branches.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::CustomResource;
@@ -12,7 +12,7 @@ use crate::grants::GitBranchGrant;
 use crate::references::{KnownHostsReference, SecretReference};
 use crate::schema;
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::text("URL", ".spec.url"),
     Column::READY,
@@ -22,7 +22,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What a GitProvider asks for.
+/// Desired state of a GitProvider.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -32,7 +32,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     namespaced,
     status = "GitProviderStatus",
     derive = "PartialEq",
-    doc = "GitProvider is a Git repository with the credential that writes it, and says who may claim its branches."
+    doc = "GitProvider defines a Git repository, its credential, and who may claim its branches."
 )]
 #[serde(rename_all = "camelCase")]
 pub struct GitProviderSpec {
@@ -42,33 +42,32 @@ pub struct GitProviderSpec {
         extend("x-kubernetes-validations" = [schema::immutable("url")])
     )]
     pub url: String,
-    /// Which namespaces' GitBranches may claim which branches with this credential. Omitted or empty it
-    /// admits nobody, this object's own namespace included.
+    /// Grants that allow GitBranches to claim branches with this credential. If omitted or empty, nobody is
+    /// allowed, not even this namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "atomic"))]
     pub allowed_git_branches: Option<Vec<GitBranchGrant>>,
-    /// Secret in this namespace with the credential that writes the repository. Omitted, the access is
-    /// anonymous.
+    /// Secret in this namespace with a credential that can push to the repository. If omitted, access is anonymous.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<SecretReference>,
-    /// ConfigMap or Secret in this namespace with SSH host keys that several providers share. Host keys in
-    /// the credential Secret come first.
+    /// ConfigMap or Secret in this namespace with SSH host keys. Host keys in the credential Secret take
+    /// precedence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known_hosts_ref: Option<KnownHostsReference>,
-    /// Under which identity this connection commits.
+    /// Committer identity and commit signing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<CommitIdentity>,
 }
 
-/// The identity that a connection commits under.
+/// Committer identity and commit signing.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = forbid_message)]
 pub struct CommitIdentity {
-    /// Who is written as the Git committer.
+    /// The Git committer of every commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committer: Option<Committer>,
-    /// Signs commits with an SSH key. Omitted, commits are not signed.
+    /// Signs commits with an SSH key. If omitted, commits are not signed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signing: Option<Signing>,
 }
@@ -79,7 +78,7 @@ fn forbid_message(schema: &mut Schema) {
         "message",
         json!({
             "type": "object",
-            "description": "Always refused: the wording of commits belongs to the folder, GitTarget spec.commit.message.",
+            "description": "Always refused: set spec.commit.message of the GitTarget instead.",
             "x-kubernetes-preserve-unknown-fields": true,
         }),
         Rule::new("!has(self.message)")
@@ -88,25 +87,26 @@ fn forbid_message(schema: &mut Schema) {
     );
 }
 
-/// The committer that is written into every commit.
+/// The Git committer of every commit.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Committer {
-    /// Name of the committer. Omitted, it is GitOps Reverser.
+    /// Name of the committer. Defaults to GitOps Reverser.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub name: Option<String>,
-    /// Email address of the committer. Omitted, it is noreply@configbutler.ai.
+    /// Email address of the committer. Defaults to noreply@configbutler.ai.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub email: Option<String>,
 }
 
-/// Where the signing key is.
+/// Commit signing settings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Signing {
-    /// Secret in this namespace with the key signing.key and, for an encrypted key, passphrase.
+    /// Secret in this namespace with the private key in signing.key and, if it is encrypted, its passphrase in
+    /// passphrase.
     pub secret_ref: SecretReference,
     /// Creates the Secret with a new key when it does not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,25 +114,24 @@ pub struct Signing {
     pub generate_when_missing: Option<bool>,
 }
 
-/// What is known about a GitProvider.
+/// Observed state of a GitProvider.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GitProviderStatus {
-    /// What holds and what does not.
+    /// Current conditions of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The generation of the spec that this status speaks about.
+    /// The metadata.generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// When the credential and the repository were last proved together. A failure leaves it as it is, so it
-    /// tells when the provider last worked.
+    /// Time of the last successful connection to the repository. A failed check does not change it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_verified_at: Option<Time>,
-    /// Public half of the signing key, to be registered with the Git host.
+    /// Public signing key, to register with the Git host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signing_public_key: Option<String>,
-    /// The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+    /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
 }

@@ -10,7 +10,7 @@ use crate::references::LocalReference;
 use crate::schema;
 use crate::words::words;
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::text("Type", ".spec.type"),
     Column::READY,
@@ -20,7 +20,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What a GitReceiver asks for.
+/// Desired state of a GitReceiver.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -30,20 +30,19 @@ pub(crate) const COLUMNS: &[Column] = &[
     namespaced,
     status = "GitReceiverStatus",
     derive = "PartialEq",
-    doc = "GitReceiver is the endpoint that a Git host notifies of a push."
+    doc = "GitReceiver defines a webhook that a Git host calls after a push."
 )]
 #[serde(rename_all = "camelCase")]
 pub struct GitReceiverSpec {
-    /// How the host signs and shapes what it sends; generic-hmac is for a relay of your own.
+    /// The Git host's payload and signature format. Use generic-hmac for your own relay.
     #[serde(rename = "type")]
     pub type_: ReceiverType,
-    /// Secret in this namespace whose key token is the webhook secret. The path of the endpoint is derived
-    /// from it.
+    /// Secret in this namespace with the webhook secret in the key token. The webhook path is derived from it.
     pub secret_ref: LocalReference,
 }
 
 words! {
-    /// Whose notices a receiver understands.
+    /// Supported webhook formats.
     pub enum ReceiverType {
         /// GitHub.
         GitHub = "github",
@@ -56,21 +55,21 @@ words! {
     }
 }
 
-/// What is known about a GitReceiver.
+/// Observed state of a GitReceiver.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GitReceiverStatus {
-    /// What holds and what does not.
+    /// Current conditions of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The generation of the spec that this status speaks about.
+    /// The metadata.generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Path of the endpoint below the receiver's address; empty while there is no token to derive it from.
+    /// URL path of the webhook. Empty while there is no token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhook_path: Option<String>,
-    /// The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+    /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
 }

@@ -22,7 +22,7 @@ pub use status::{
     GitTargetStatus, Placement as PlacementStatus, PlacementMode, Retention, Streams,
 };
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::READY,
     Column::REASON,
@@ -44,7 +44,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::text("KubeProvider", ".spec.kubeProviderRef.name").wide(),
 ];
 
-/// What a GitTarget asks for.
+/// Desired state of a GitTarget.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -66,20 +66,20 @@ pub(crate) const COLUMNS: &[Column] = &[
     transform = forbid_branch_fields
 )]
 pub struct GitTargetSpec {
-    /// The GitBranch that this target writes. Its grants have to admit this namespace.
+    /// The GitBranch to write to. Its allowedGitTargets must allow this namespace.
     #[schemars(extend("x-kubernetes-validations" = [schema::immutable("gitBranchRef")]))]
     pub git_branch_ref: NamespacedReference,
-    /// The KubeProvider to mirror from. Its grants have to admit this namespace.
+    /// The KubeProvider to mirror from. Its allowedGitTargets must allow this namespace.
     #[schemars(extend("x-kubernetes-validations" = [schema::immutable("kubeProviderRef")]))]
     pub kube_provider_ref: NamespacedReference,
     /// The folder to write, relative to the root of the repository; . is the root itself.
     #[schemars(length(min = 1, max = 4096), extend("x-kubernetes-validations" = path_rules()))]
     pub path: String,
-    /// How writes become commits.
+    /// Commit window and commit message settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<CommitSettings>,
-    /// Which CommitRequests may save this target's windows. Omitted, those of this target's own namespace;
-    /// an empty list admits none.
+    /// Grants that allow CommitRequests for this target. By default, those in this namespace are allowed. An empty
+    /// list allows none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 64),
@@ -89,28 +89,29 @@ pub struct GitTargetSpec {
         )
     )]
     pub allowed_commit_requests: Option<Vec<CommitRequestGrant>>,
-    /// Where a resource that has no document yet is written. An existing document stays where it is.
+    /// Where to write an object that has no document yet. Existing documents are never moved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
-    /// Whether documents carry their own metadata.namespace. Omitted, it follows from the folder for each
-    /// document; an explicit false admits one source namespace only.
+    /// Whether documents contain metadata.namespace. If omitted, this is decided per document from the folder. With
+    /// false, the target can mirror only one source namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub serialize_namespace: Option<bool>,
     /// Which deletions reach Git.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prune: Option<Prune>,
-    /// The claim in this namespace that holds the applier of this folder, which is then asked to apply.
-    /// Omitted, an applier applies on its own schedule.
+    /// The FluxClaim or ArgoCDClaim in this namespace for the applier of this folder. Not implemented yet: the
+    /// applier follows its own schedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applier_claim_ref: Option<ApplierClaimReference>,
-    /// What follows when an edit has no legal destination. Reapply asks the applier to put Git back over it.
+    /// What to do after an edit is refused. Reapply asks the applier to restore the state in Git; it needs an
+    /// applier claim, which is not implemented yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Ignore"))]
     pub on_refusal: Option<OnRefusal>,
-    /// Encrypts sensitive resources. Omitted, they are refused.
+    /// Encryption of sensitive resources. If omitted, they are refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption: Option<Encryption>,
-    /// Stops writing without deleting the target. Watches and scans go on.
+    /// Stops writing to Git. Watches and folder scans continue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]
     pub suspend: Option<bool>,
@@ -163,14 +164,14 @@ fn reference_shape() -> Value {
     })
 }
 
-/// How writes become commits.
+/// Commit window and commit message settings.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommitSettings {
-    /// When a commit window closes. A window takes these timers when it opens.
+    /// When a commit window closes. A change applies from the next window.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<Window>,
-    /// How commits are phrased.
+    /// Go templates for commit messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<MessageTemplates>,
 }
@@ -180,12 +181,12 @@ pub struct CommitSettings {
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = [schema::idle_within_max()]))]
 pub struct Window {
-    /// Closes a window after this much silence; 0s commits every write on its own. Omitted, it is 5s or
+    /// Closes a window after this long without a change; 0s commits each change separately. Defaults to 5s or
     /// maxDuration, whichever is shorter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = [schema::at_most("24h")]))]
     pub idle_timeout: Option<GoDuration>,
-    /// Closes a window this long after it opened, however much keeps arriving.
+    /// Closes a window this long after it opened, even if changes keep arriving.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "1m", "x-kubernetes-validations" = [schema::at_most("24h")]))]
     pub max_duration: Option<GoDuration>,
@@ -195,13 +196,13 @@ pub struct Window {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MessageTemplates {
-    /// For a window of live writes.
+    /// Template for commits of live changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub live_template: Option<String>,
-    /// For a snapshot or a resync.
+    /// Template for commits of a snapshot or resync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reconcile_template: Option<String>,
-    /// For a window that a CommitRequest attached to; it frames the request's own message.
+    /// Template for commits requested by a CommitRequest; it wraps the request's message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_template: Option<String>,
 }
@@ -217,8 +218,8 @@ pub struct Placement {
     /// Path template for every type that byType does not name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default: Option<String>,
-    /// Creates a kustomization.yaml at path when none governs a new document. A new document joins one that
-    /// does in any case.
+    /// Creates a kustomization.yaml in path if the folder has none. New documents are always added to an existing
+    /// kustomization.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub use_kustomize: Option<bool>,
 }
@@ -227,8 +228,8 @@ pub struct Placement {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Prune {
-    /// Never keeps every document. OnEvent removes a document when a delete was seen. Always also removes
-    /// what a complete snapshot does not hold.
+    /// Never keeps every document. OnEvent removes a document when its deletion is observed. Always also removes
+    /// documents whose objects are missing from a complete snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "OnEvent"))]
     pub mode: Option<PruneMode>,
@@ -237,11 +238,11 @@ pub struct Prune {
 words! {
     /// Which deletions reach Git.
     pub enum PruneMode {
-        /// None.
+        /// No deletions.
         Never = "Never",
-        /// Those that were seen.
+        /// Observed deletions.
         OnEvent = "OnEvent",
-        /// Those, and what a snapshot lacks.
+        /// Observed deletions, and objects missing from a snapshot.
         Always = "Always",
     }
 }
@@ -258,17 +259,17 @@ pub struct ApplierClaimReference {
 }
 
 words! {
-    /// The kinds that hold an applier.
+    /// The kinds of applier claims.
     pub enum ApplierClaimKind {
-        /// Holds a Flux Kustomization.
+        /// Claims a Flux Kustomization.
         FluxClaim = "FluxClaim",
-        /// Holds an Argo CD Application.
+        /// Claims an Argo CD Application.
         ArgoCdClaim = "ArgoCDClaim",
     }
 }
 
 words! {
-    /// What follows a refused edit.
+    /// The action after a refused edit.
     pub enum OnRefusal {
         /// It is reported, and nothing else happens.
         Ignore = "Ignore",
@@ -305,28 +306,28 @@ words! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Age {
-    /// Turns it on.
+    /// Enables age encryption.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]
     pub enabled: Option<bool>,
-    /// Who can decrypt.
+    /// The recipients that can decrypt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipients: Option<AgeRecipients>,
 }
 
-/// Who can decrypt.
+/// The recipients that can decrypt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AgeRecipients {
-    /// Public keys, written out.
+    /// Age public keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 4096)))]
     pub public_keys: Option<Vec<String>>,
-    /// Adds the public halves of the keys in secretRef.
+    /// Adds the public keys of the private keys in secretRef.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]
     pub extract_from_secret: Option<bool>,
-    /// Creates a key in secretRef when it holds none. It needs extractFromSecret.
+    /// Generates a key in secretRef if it has none. Requires extractFromSecret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]
     pub generate_when_missing: Option<bool>,

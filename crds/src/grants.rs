@@ -1,7 +1,7 @@
-//! Grants: who may use an object that lends something, and for what.
+//! Grants: which namespaces may use a provider, branch or target, and for what.
 //!
-//! Only the format is decided here, by the API server. Who is admitted is decided when the referring
-//! object is reconciled, because it depends on namespaces and labels of that moment.
+//! The API server validates only their format. They are evaluated when the referring object is reconciled, because
+//! the result depends on the current namespace labels.
 
 use std::borrow::Cow;
 
@@ -27,15 +27,14 @@ use crate::words::words;
         .message("selector goes only with from: Selector").field_path(".selector"),
 ]))]
 pub struct ConsumerNamespaces {
-    /// Which namespaces: Same is the namespace of the object that holds this grant, Names is exactly those
-    /// in names, Selector is those whose labels match selector, All is every namespace.
+    /// Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that
+    /// match selector, and All is every namespace.
     pub from: NamespacesFrom,
     /// Exact namespace names; only with from: Names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<ConsumerName>>", length(min = 1, max = 64))]
     pub names: Option<Vec<String>>,
-    /// Selects namespaces of the control cluster by their labels; only with from: Selector. It must hold at
-    /// least one requirement.
+    /// Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         schema_with = "label_selector",
@@ -50,7 +49,7 @@ pub struct ConsumerNamespaces {
 }
 
 impl ConsumerNamespaces {
-    /// Admits the namespace of the object that holds the grant.
+    /// Admits the namespace of the object that contains the grant.
     pub fn same() -> Self {
         Self {
             from: NamespacesFrom::Same,
@@ -61,9 +60,9 @@ impl ConsumerNamespaces {
 }
 
 words! {
-    /// How a grant says which namespaces it admits.
+    /// How a grant selects namespaces.
     pub enum NamespacesFrom {
-        /// The namespace of the object that holds the grant.
+        /// The namespace of the object that contains the grant.
         Same = "Same",
         /// Exactly the listed namespaces.
         Names = "Names",
@@ -78,11 +77,11 @@ words! {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GitBranchGrant {
-    /// Which namespaces' GitBranches this grant admits.
+    /// Namespaces whose GitBranches are allowed.
     pub consumer_namespaces: ConsumerNamespaces,
-    /// The branches they may claim. A pattern is matched against the whole branch name; * stands for any
-    /// sequence of characters, slashes included. {consumer.namespace} and {consumer.name} stand for the
-    /// GitBranch's own, each as a whole path segment.
+    /// Branches that they may claim. A pattern matches the whole name, and * matches any characters, including
+    /// slashes. {consumer.namespace} and {consumer.name} expand to those of the GitBranch and must be whole path
+    /// segments.
     #[schemars(with = "Vec<BranchPattern>", length(min = 1, max = 256))]
     pub branch_patterns: Vec<String>,
 }
@@ -91,7 +90,7 @@ pub struct GitBranchGrant {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BranchWriterGrant {
-    /// Which namespaces' GitTargets this grant admits.
+    /// Namespaces whose GitTargets are allowed.
     pub consumer_namespaces: ConsumerNamespaces,
 }
 
@@ -103,28 +102,28 @@ pub struct BranchWriterGrant {
         .message("a grant needs sourceNamespaces, clusterResources or both: this one would grant nothing"),
 ]))]
 pub struct SourceGrant {
-    /// Which namespaces' GitTargets this grant admits.
+    /// Namespaces whose GitTargets are allowed.
     pub consumer_namespaces: ConsumerNamespaces,
-    /// The namespaces of the source cluster that they may mirror: exact names, {consumer.namespace} for the
-    /// one named like the GitTarget's own, or * for every one.
+    /// Source namespaces that they may mirror: exact names, {consumer.namespace} for the GitTarget's own namespace
+    /// name, or * for all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<ScopedNamespace>>", length(min = 1, max = 256))]
     pub source_namespaces: Option<Vec<String>>,
-    /// The cluster-scoped types that they may mirror: resource.group, a bare resource for the core group, or
-    /// * for every one, those installed later included.
+    /// Cluster-scoped types that they may mirror: resource.group, a bare resource for the core group, or * for all,
+    /// including types installed later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<ClusterResource>>", length(min = 1, max = 256))]
     pub cluster_resources: Option<Vec<String>>,
 }
 
-/// Lets applier claims hold an applier through a KubeProvider.
+/// Lets applier claims control an applier through a KubeProvider.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApplierGrant {
-    /// Which namespaces' FluxClaims and ArgoCDClaims this grant admits.
+    /// Namespaces whose FluxClaims and ArgoCDClaims are allowed.
     pub consumer_namespaces: ConsumerNamespaces,
-    /// The namespaces in which that applier may live: exact names, {consumer.namespace} for the one named
-    /// like the claim's own, or * for every one.
+    /// Namespaces that the applier may be in: exact names, {consumer.namespace} for the claim's own namespace name,
+    /// or * for all.
     #[schemars(with = "Vec<ScopedNamespace>", length(min = 1, max = 256))]
     pub applier_namespaces: Vec<String>,
 }
@@ -137,11 +136,11 @@ pub struct ApplierGrant {
         .message("set exactly one of consumerNamespaces and sourceNamespaces"),
 ]))]
 pub struct CommitRequestGrant {
-    /// Admits requests made on the control cluster, by their namespace.
+    /// Namespaces of the control cluster whose CommitRequests are allowed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consumer_namespaces: Option<ConsumerNamespaces>,
-    /// Admits requests made on the cluster that the GitTarget mirrors: exact namespace names, or * for every
-    /// namespace that it may mirror.
+    /// Namespaces of the source cluster whose CommitRequests are allowed: exact names, or * for every namespace
+    /// that the GitTarget may mirror.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<RequestNamespace>>", length(min = 1, max = 256))]
     pub source_namespaces: Option<Vec<String>>,

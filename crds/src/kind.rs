@@ -1,4 +1,4 @@
-//! What is known of a kind without its schema, which takes milliseconds to make.
+//! Metadata of a kind that is available without generating its schema, which is slow.
 
 use std::any::TypeId;
 
@@ -11,11 +11,11 @@ use crate::schema;
 
 /// One of our kinds.
 pub struct Kind {
-    /// What `kind` says.
+    /// The value of `kind`.
     pub name: String,
-    /// The name of its resource.
+    /// The plural resource name.
     pub plural: String,
-    /// Whether its objects live in namespaces.
+    /// Whether the kind is namespaced.
     pub namespaced: bool,
     columns: &'static [Column],
     define: fn(&[Column]) -> CustomResourceDefinition,

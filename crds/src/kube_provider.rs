@@ -1,4 +1,4 @@
-//! KubeProvider: the cluster that is mirrored, and who may use the credential for it.
+//! KubeProvider: a cluster to mirror, its credential, and who may use it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResource;
@@ -13,7 +13,7 @@ use crate::grants::{ApplierGrant, SourceGrant};
 use crate::schema;
 use crate::words::words;
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::READY,
     Column::REASON,
@@ -25,7 +25,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What a KubeProvider asks for.
+/// Desired state of a KubeProvider.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -35,7 +35,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     namespaced,
     status = "KubeProviderStatus",
     derive = "PartialEq",
-    doc = "KubeProvider is a Kubernetes cluster to mirror from, with the credential that reads it, and says who may use it."
+    doc = "KubeProvider defines a cluster to mirror, its credential, and who may use it."
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -51,15 +51,15 @@ pub(crate) const COLUMNS: &[Column] = &[
         .field_path(".commitRequests"),
 ]))]
 pub struct KubeProviderSpec {
-    /// Secret in this namespace with a kubeconfig of the cluster. Set this or inCluster.
+    /// Secret in this namespace with a kubeconfig for the cluster. Set either this or inCluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<KubeConfigReference>,
-    /// Uses the operator's own identity in the cluster that it runs in, for a provider that the installation
-    /// lists. Set this or secretRef.
+    /// Uses the operator's own ServiceAccount in its own cluster. The provider must be listed in
+    /// --in-cluster-kube-providers. Set either this or secretRef.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_cluster: Option<InCluster>,
-    /// Which namespaces' GitTargets may mirror through this provider, and what. Omitted, this provider's own
-    /// namespace mirrors the namespace of the same name; an empty list admits nobody.
+    /// Grants that allow GitTargets to mirror through this provider. By default, GitTargets in this namespace may
+    /// mirror the source namespace of the same name. An empty list allows nobody.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 64),
@@ -72,9 +72,9 @@ pub struct KubeProviderSpec {
         )
     )]
     pub allowed_git_targets: Option<Vec<SourceGrant>>,
-    /// Which namespaces' applier claims may hold an applier through this provider, and where it may live.
-    /// Omitted, this provider's own namespace, for appliers in the namespace of the same name; an empty list
-    /// admits nobody.
+    /// Grants that allow FluxClaims and ArgoCDClaims to control an applier through this provider. By default,
+    /// claims in this namespace may control appliers in the namespace of the same name. An empty list allows
+    /// nobody.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 64),
@@ -87,55 +87,55 @@ pub struct KubeProviderSpec {
         )
     )]
     pub allowed_applier_claims: Option<Vec<ApplierGrant>>,
-    /// Limits of the client for this cluster. Not beside inCluster.
+    /// Client rate limits for this cluster. Not allowed with inCluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientLimits>,
-    /// How this cluster's audit facts are found.
+    /// Author attribution settings for this cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attribution: Option<Attribution>,
-    /// Whether CommitRequests made on this cluster are served, and finished ones deleted.
+    /// Whether CommitRequests created in this cluster are served, and whether finished ones are deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Ignore"))]
     pub commit_requests: Option<ServeCommitRequests>,
 }
 
-/// Names a Secret and the key in it that holds a kubeconfig.
+/// Reference to a kubeconfig in a Secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KubeConfigReference {
     /// Name of the Secret, in this object's own namespace.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Key in the Secret. Omitted, value is read, then value.yaml.
+    /// Key in the Secret. Defaults to value, then value.yaml.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub key: Option<String>,
 }
 
-/// The operator's own identity: a choice without settings.
+/// Selects the operator's own identity. It has no settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct InCluster {}
 
-/// Limits of a client.
+/// Client rate limits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClientLimits {
-    /// Requests a second in the long run.
+    /// Sustained requests per second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1), extend("default" = 20))]
     pub qps: Option<i32>,
-    /// Requests that may go out at once.
+    /// Maximum burst of requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1), extend("default" = 30))]
     pub burst: Option<i32>,
 }
 
-/// Where audit facts of a cluster arrive.
+/// Author attribution settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Attribution {
-    /// The route on which this cluster's audit events are delivered. One namespace holds a route. Omitted,
-    /// it is NAMESPACE.NAME of this object.
+    /// The route on which this cluster's audit events arrive. A route belongs to one namespace. Defaults to
+    /// NAMESPACE.NAME of this object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 253),
@@ -148,35 +148,35 @@ pub struct Attribution {
 }
 
 words! {
-    /// What becomes of the CommitRequests of a source cluster.
+    /// Handling of the CommitRequests in a source cluster.
     pub enum ServeCommitRequests {
-        /// Nothing.
+        /// They are ignored.
         Ignore = "Ignore",
-        /// They are served and stay.
+        /// They are served and kept.
         Reconcile = "Reconcile",
-        /// They are served, and finished ones are deleted after their time.
+        /// They are served, and finished ones are deleted when they expire.
         ReconcileAndDeleteFinished = "ReconcileAndDeleteFinished",
     }
 }
 
-/// What is known about a KubeProvider.
+/// Observed state of a KubeProvider.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KubeProviderStatus {
-    /// What holds and what does not.
+    /// Current conditions of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The generation of the spec that this status speaks about.
+    /// The metadata.generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The audit route in effect, to which AuditFactsReceived belongs.
+    /// The audit route in use, which AuditFactsReceived refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audit_route: Option<String>,
-    /// How the CommitRequests of this cluster are served; absent while they are ignored.
+    /// Where this cluster's CommitRequests are watched. Absent while they are ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit_requests: Option<CommitRequestsServing>,
-    /// The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+    /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
 }
@@ -185,7 +185,7 @@ pub struct KubeProviderStatus {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommitRequestsServing {
-    /// The namespaces that are watched; * alone is one watch across the cluster.
+    /// The watched namespaces; * is a single cluster-wide watch.
     #[serde(default)]
     pub namespaces: Vec<String>,
 }

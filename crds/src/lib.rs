@@ -1,10 +1,8 @@
 //! The ten kinds of `configbutler.ai/v1alpha3`.
 //!
-//! Holds the Rust types that the reconcilers read and write, and the schemas that the API server enforces,
-//! generated from those types. It decides nothing that depends on another object: who is admitted, whether
-//! a reference exists, what a template means. Read [`git_provider`], [`git_branch`], [`kube_provider`],
-//! [`git_target`] and [`watch_rule`] first, in the order of a change's way to Git; then [`grants`] and
-//! [`conditions`]. The private modules `schema` and `words` are how the schemas are made.
+//! This crate has the Rust types that the reconcilers use, and generates the CRD schemas and the reference pages
+//! from them. Validation that depends on another object is left to the reconcilers. Start with [`git_provider`],
+//! [`git_branch`], [`kube_provider`], [`git_target`] and [`watch_rule`], then read [`grants`] and [`conditions`].
 
 pub mod argocd_claim;
 pub mod cluster_watch_rule;
@@ -23,6 +21,7 @@ mod columns;
 pub mod conditions;
 pub mod duration;
 pub mod grants;
+pub mod reference_pages;
 pub mod references;
 mod schema;
 mod words;
@@ -49,19 +48,19 @@ pub const GROUP: &str = "configbutler.ai";
 /// The one version that is served and stored.
 pub const VERSION: &str = "v1alpha3";
 
-/// Annotation with which a person asks for a fresh look; only a change of its value counts.
+/// Annotation that requests a reconcile whenever its value changes.
 pub const REQUESTED_AT: &str = "reconcile.configbutler.ai/requestedAt";
 
 /// Annotation with the time at which a finished CommitRequest is deleted.
 pub const DELETE_AFTER: &str = "configbutler.ai/delete-after";
 
-/// Finalizer of a GitBranch that held its branch.
+/// Finalizer of a GitBranch that has claimed its branch.
 pub const GIT_BRANCH_FINALIZER: &str = "configbutler.ai/git-branch";
 
-/// Finalizer of a FluxClaim that held its Kustomization.
+/// Finalizer of a FluxClaim that has claimed its Kustomization.
 pub const FLUX_CLAIM_FINALIZER: &str = "configbutler.ai/flux-claim";
 
-/// Finalizer of an ArgoCDClaim that held its Application.
+/// Finalizer of an ArgoCDClaim that has claimed its Application.
 pub const ARGOCD_CLAIM_FINALIZER: &str = "configbutler.ai/argocd-claim";
 
 /// The folder of the generated files, from the root of the repository.

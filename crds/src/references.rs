@@ -1,4 +1,4 @@
-//! How one object names another.
+//! References between objects.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -21,20 +21,20 @@ pub struct NamespacedReference {
     /// Name of the object.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Namespace of the object. Omitted, it is this object's own namespace.
+    /// Namespace of the object. Defaults to this object's namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
 }
 
 impl NamespacedReference {
-    /// Returns the namespace that is meant when the referrer lives in `own`.
+    /// Returns the referenced namespace, or `own` if none is set.
     pub fn namespace_or<'a>(&'a self, own: &'a str) -> &'a str {
         self.namespace.as_deref().unwrap_or(own)
     }
 }
 
-/// Names an object whose namespace has to be said, because the referrer has none.
+/// Names an object from a cluster-scoped referrer, so the namespace is required.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FullReference {
@@ -50,7 +50,7 @@ pub struct FullReference {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretReference {
-    /// API group of the referenced object; only the core group holds Secrets.
+    /// API group of the referenced object; always the core group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("enum" = [""], "default" = ""))]
     pub group: Option<String>,
@@ -64,7 +64,7 @@ pub struct SecretReference {
 }
 
 words! {
-    /// The one kind that holds a credential.
+    /// The kind of a credential reference.
     pub enum SecretKind {
         /// A Secret.
         Secret = "Secret",
@@ -75,7 +75,7 @@ words! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KnownHostsReference {
-    /// Kind of the object that holds the host keys.
+    /// Kind of the object that contains the host keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "ConfigMap"))]
     pub kind: Option<KnownHostsKind>,
@@ -85,7 +85,7 @@ pub struct KnownHostsReference {
 }
 
 words! {
-    /// What may hold SSH host keys.
+    /// Kinds that can contain SSH host keys.
     pub enum KnownHostsKind {
         /// Host keys are public, so a ConfigMap is the usual place.
         ConfigMap = "ConfigMap",
@@ -105,13 +105,13 @@ pub(crate) fn label_selector(_: &mut SchemaGenerator) -> Schema {
         "properties": {
             "matchLabels": {
                 "type": "object",
-                "description": "Labels and the value that each has to have.",
+                "description": "Labels that must have these values.",
                 "maxProperties": 64,
                 "additionalProperties": { "type": "string" },
             },
             "matchExpressions": {
                 "type": "array",
-                "description": "Further requirements. All of them, and all of matchLabels, have to hold.",
+                "description": "Label requirements, which are ANDed with each other and with matchLabels.",
                 "maxItems": 64,
                 "items": {
                     "type": "object",

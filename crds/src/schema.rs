@@ -96,26 +96,26 @@ pub(crate) fn conditions(_: &mut SchemaGenerator) -> Schema {
             "properties": {
                 "type": {
                     "type": "string",
-                    "description": "What the condition is about.",
+                    "description": "Type of the condition.",
                     "maxLength": 316,
                     "pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?\
                                 (([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$",
                 },
                 "status": {
                     "type": "string",
-                    "description": "Whether it holds.",
+                    "description": "Status of the condition.",
                     "enum": ["True", "False", "Unknown"],
                 },
                 "reason": {
                     "type": "string",
-                    "description": "Why, in one word for programs.",
+                    "description": "Machine-readable reason for the status.",
                     "minLength": 1,
                     "maxLength": 1024,
                     "pattern": "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$",
                 },
                 "message": {
                     "type": "string",
-                    "description": "Why, in a sentence for people.",
+                    "description": "Human-readable details.",
                     "maxLength": 32768,
                 },
                 "lastTransitionTime": {
@@ -127,7 +127,7 @@ pub(crate) fn conditions(_: &mut SchemaGenerator) -> Schema {
                     "type": "integer",
                     "format": "int64",
                     "minimum": 0,
-                    "description": "The generation of the spec that the condition speaks about.",
+                    "description": "The metadata.generation that the condition reflects.",
                 },
             },
         },

@@ -11,7 +11,7 @@ use crate::conditions::ConditionType;
 use crate::references::{LocalReference, label_selector};
 use crate::schema;
 
-/// What `kubectl get` shows.
+/// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
     Column::text("Target", ".spec.gitTargetRef.name"),
     Column::READY,
@@ -24,7 +24,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::MESSAGE,
 ];
 
-/// What a WatchRule asks for.
+/// Desired state of a WatchRule.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "configbutler.ai",
@@ -40,7 +40,7 @@ pub(crate) const COLUMNS: &[Column] = &[
 pub struct WatchRuleSpec {
     /// The GitTarget in this namespace that these rules feed.
     pub git_target_ref: LocalReference,
-    /// What to watch. A resource that any of the rules selects is watched.
+    /// Resources to watch. An object is mirrored if any rule selects it.
     #[schemars(length(min = 1, max = 64))]
     pub rules: Vec<ResourceRule>,
 }
@@ -52,17 +52,16 @@ pub struct ResourceRule {
     /// Plural names of the resources, such as configmaps, or * for all. Subresources cannot be watched.
     #[schemars(schema_with = "resources")]
     pub resources: Vec<String>,
-    /// API groups; "" is the core group and * is every group. Omitted, the group follows from the name, and
-    /// a name that several groups serve selects nothing.
+    /// API groups; "" is the core group and * is every group. If omitted, the group is inferred from the resource
+    /// name, and an ambiguous name selects nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(max = 253)))]
     pub api_groups: Option<Vec<String>>,
-    /// API versions; * is every served version. Omitted, it is the preferred served version.
+    /// API versions; * is every served version. Defaults to the preferred version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(max = 63)))]
     pub api_versions: Option<Vec<String>>,
-    /// The namespace of the source cluster to watch, or * for every one that the credential can read.
-    /// Omitted, it is this rule's own namespace.
+    /// The source namespace to watch, or * for all that the credential can read. Defaults to this rule's namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 63),
@@ -72,7 +71,7 @@ pub struct ResourceRule {
         ])
     )]
     pub source_namespace: Option<String>,
-    /// Label selector that the API server applies to this item's list and watch. Omitted, every object.
+    /// Label selector for the objects to mirror. If omitted, all objects are selected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "label_selector")]
     pub object_selector: Option<LabelSelector>,
@@ -96,44 +95,44 @@ pub(crate) fn resources(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// What is known about a WatchRule or a ClusterWatchRule.
+/// Observed state of a WatchRule or a ClusterWatchRule.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct WatchRuleStatus {
-    /// What holds and what does not.
+    /// Current conditions of the object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The generation of the spec that this status speaks about.
+    /// The metadata.generation that this status reflects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// How many watches this rule has and how far they are.
+    /// This rule's watches, counted by state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub streams: Option<RuleStreams>,
-    /// The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+    /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
 }
 
-/// The watches of one rule, counted by what they are doing.
+/// The watches of a rule, counted by state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RuleStreams {
-    /// All of them.
+    /// Number of watches.
     #[schemars(range(min = 0))]
     pub total: i32,
-    /// Past their initial replay.
+    /// Watches that have finished their initial replay.
     #[schemars(range(min = 0))]
     pub ready: i32,
-    /// Replaying what exists.
+    /// Watches that are replaying existing objects.
     #[schemars(range(min = 0))]
     pub replaying: i32,
-    /// Waiting for something to be repaired.
+    /// Watches that cannot run.
     #[schemars(range(min = 0))]
     pub blocked: i32,
-    /// Ready ones of all, for the column.
+    /// READY/TOTAL, for kubectl get.
     pub summary: String,
-    /// Up to five of those that are not ready, by name.
+    /// Names of up to five watches that are not ready.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 5))]
     pub pending_sample: Vec<String>,

@@ -1,4 +1,4 @@
-//! Closed sets of words: an enum, its spelling on the wire and its schema from one declaration.
+//! String enums: the Rust type, its serialized form and its schema from one declaration.
 
 /// Declares an enum whose variants are spelled by one word each.
 ///
@@ -8,7 +8,7 @@ macro_rules! words {
     (
         $(#[$doc:meta])*
         pub enum $name:ident {
-            $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)+
+            $($(#[doc = $variant_doc:literal])* $variant:ident = $word:literal,)+
         }
     ) => {
         $(#[$doc])*
@@ -17,7 +17,7 @@ macro_rules! words {
             ::serde::Serialize, ::serde::Deserialize,
         )]
         pub enum $name {
-            $($(#[$variant_doc])* #[serde(rename = $word)] $variant,)+
+            $($(#[doc = $variant_doc])* #[serde(rename = $word)] $variant,)+
         }
 
         impl $name {
@@ -28,6 +28,13 @@ macro_rules! words {
             pub const fn as_str(self) -> &'static str {
                 match self {
                     $(Self::$variant => $word,)+
+                }
+            }
+
+            /// Returns the doc comment of the variant, on one line.
+            pub fn description(self) -> &'static str {
+                match self {
+                    $(Self::$variant => concat!($($variant_doc),*).trim(),)+
                 }
             }
 

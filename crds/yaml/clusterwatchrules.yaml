@@ -50,7 +50,7 @@ spec:
         description: ClusterWatchRule selects cluster-scoped resources of a source cluster and writes them to a GitTarget.
         properties:
           spec:
-            description: What a ClusterWatchRule asks for.
+            description: Desired state of a ClusterWatchRule.
             properties:
               gitTargetRef:
                 description: The GitTarget that these rules feed.
@@ -70,29 +70,29 @@ spec:
                 - namespace
                 type: object
               rules:
-                description: What to watch. A resource that any of the rules selects is watched.
+                description: Resources to watch. An object is mirrored if any rule selects it.
                 items:
                   description: One selection of cluster-scoped resources.
                   properties:
                     apiGroups:
-                      description: API groups; "" is the core group and * is every group. Omitted, the group follows from the name, and a name that several groups serve selects nothing.
+                      description: API groups; "" is the core group and * is every group. If omitted, the group is inferred from the resource name, and an ambiguous name selects nothing.
                       items:
                         maxLength: 253
                         type: string
                       maxItems: 64
                       type: array
                     apiVersions:
-                      description: API versions; * is every served version. Omitted, it is the preferred served version.
+                      description: API versions; * is every served version. Defaults to the preferred version.
                       items:
                         maxLength: 63
                         type: string
                       maxItems: 64
                       type: array
                     objectSelector:
-                      description: Label selector that the API server applies to this item's list and watch. Omitted, every object.
+                      description: Label selector for the objects to mirror. If omitted, all objects are selected.
                       properties:
                         matchExpressions:
-                          description: Further requirements. All of them, and all of matchLabels, have to hold.
+                          description: Label requirements, which are ANDed with each other and with matchLabels.
                           items:
                             properties:
                               key:
@@ -116,7 +116,7 @@ spec:
                         matchLabels:
                           additionalProperties:
                             type: string
-                          description: Labels and the value that each has to have.
+                          description: Labels that must have these values.
                           maxProperties: 64
                           type: object
                       type: object
@@ -144,10 +144,10 @@ spec:
             - rules
             type: object
           status:
-            description: What is known about a WatchRule or a ClusterWatchRule.
+            description: Observed state of a WatchRule or a ClusterWatchRule.
             properties:
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -155,29 +155,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -194,41 +194,41 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastHandledReconcileAt:
-                description: The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
               streams:
-                description: How many watches this rule has and how far they are.
+                description: This rule's watches, counted by state.
                 properties:
                   blocked:
-                    description: Waiting for something to be repaired.
+                    description: Watches that cannot run.
                     format: int32
                     minimum: 0.0
                     type: integer
                   pendingSample:
-                    description: Up to five of those that are not ready, by name.
+                    description: Names of up to five watches that are not ready.
                     items:
                       type: string
                     maxItems: 5
                     type: array
                   ready:
-                    description: Past their initial replay.
+                    description: Watches that have finished their initial replay.
                     format: int32
                     minimum: 0.0
                     type: integer
                   replaying:
-                    description: Replaying what exists.
+                    description: Watches that are replaying existing objects.
                     format: int32
                     minimum: 0.0
                     type: integer
                   summary:
-                    description: Ready ones of all, for the column.
+                    description: READY/TOTAL, for kubectl get.
                     type: string
                   total:
-                    description: All of them.
+                    description: Number of watches.
                     format: int32
                     minimum: 0.0
                     type: integer

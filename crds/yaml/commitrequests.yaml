@@ -40,20 +40,20 @@ spec:
     name: v1alpha3
     schema:
       openAPIV3Schema:
-        description: CommitRequest saves its author's writes to a GitTarget now, in one commit with its own message.
+        description: CommitRequest commits its author's pending changes to a GitTarget now, with its own message.
         properties:
           spec:
-            description: What a CommitRequest asks for.
+            description: Desired state of a CommitRequest.
             properties:
               catchUp:
                 default: AsDefinedOnClaim
-                description: 'When the applier is asked to apply the save. AfterPush asks right after the push. Default: "AsDefinedOnClaim".'
+                description: 'When to ask the applier to apply the commit. It needs an applier claim, which is not implemented yet. Default: "AsDefinedOnClaim".'
                 enum:
                 - AsDefinedOnClaim
                 - AfterPush
                 type: string
               gitTargetRef:
-                description: The GitTarget whose commit window is saved. On a source cluster the namespace has to be given.
+                description: The GitTarget to commit to. In a source cluster, the namespace is required.
                 properties:
                   name:
                     description: Name of the object.
@@ -61,7 +61,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the object. Omitted, it is this object's own namespace.
+                    description: Namespace of the object. Defaults to this object's namespace.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -69,7 +69,7 @@ spec:
                 - name
                 type: object
               message:
-                description: The commit message, taken as it is. Omitted, the target's templates phrase the commit.
+                description: The commit message, used literally. If omitted, the target's templates apply.
                 maxLength: 1024
                 minLength: 1
                 type: string
@@ -80,13 +80,13 @@ spec:
                   rule: self.matches('[^\\s\\p{Z}\\x{85}]')
               whenNothingToCommit:
                 default: Resolve
-                description: 'What follows when there is nothing to commit. CommitEmpty records the message in an empty commit. Default: "Resolve".'
+                description: 'What to do if there is nothing to commit. CommitEmpty records the message in an empty commit. Default: "Resolve".'
                 enum:
                 - Resolve
                 - CommitEmpty
                 type: string
               window:
-                description: Which window is attached to, and when it closes.
+                description: Which commit window to attach to, and when to close it.
                 properties:
                   attach:
                     default: CurrentOrNext
@@ -105,7 +105,7 @@ spec:
                     - message: must be at most 5m
                       rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''5m'')'
                   idleTimeout:
-                    description: Closes the window after this much silence. Omitted, silence does not close it.
+                    description: Closes the window after this long without a change. If omitted, only maxDuration applies.
                     maxLength: 64
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
                     type: string
@@ -114,7 +114,7 @@ spec:
                       rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''5m'')'
                   maxDuration:
                     default: 2s
-                    description: 'Closes the window this long after the attach, however much keeps arriving. Default: "2s".'
+                    description: 'Closes the window this long after attaching, even if changes keep arriving. Default: "2s".'
                     maxLength: 64
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
                     type: string
@@ -139,22 +139,22 @@ spec:
               message: 'whenNothingToCommit: CommitEmpty needs a message to record'
               rule: '!has(self.whenNothingToCommit) || self.whenNothingToCommit != ''CommitEmpty'' || has(self.message)'
           status:
-            description: What is known about a CommitRequest.
+            description: Observed state of a CommitRequest.
             properties:
               appliedRevision:
-                description: The revision with the commit in it that the applier says it applied.
+                description: The revision that the applier reports as applied.
                 type: string
               author:
-                description: Who created the request, as the audit facts of its cluster say.
+                description: The user who created the request, according to the audit log.
                 type: string
               branch:
                 description: The branch that the commit is on.
                 type: string
               commit:
-                description: The commit, empty or not, that holds the save.
+                description: The commit that contains the saved changes.
                 type: string
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -162,29 +162,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -201,7 +201,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
             type: object

@@ -54,14 +54,14 @@ spec:
     name: v1alpha3
     schema:
       openAPIV3Schema:
-        description: FluxClaim holds a Flux Kustomization, so that GitOps Reverser decides when it applies.
+        description: FluxClaim is reserved for controlling when a Flux Kustomization applies. It has no controller yet.
         properties:
           spec:
-            description: What a FluxClaim asks for.
+            description: Desired state of a FluxClaim.
             properties:
               catchUpAfter:
                 default: 1m
-                description: 'How long the Kustomization may stay behind the branch after a push of our own before it is asked to catch up. 0s never asks for that. Default: "1m".'
+                description: 'How long after a push to wait before asking the Kustomization to reconcile. 0s disables this. Default: "1m".'
                 maxLength: 64
                 pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
                 type: string
@@ -69,7 +69,7 @@ spec:
                 - message: must be 0s, or from 10s to 24h
                   rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) == duration(''0s'') || (duration(self) >= duration(''10s'') && duration(self) <= duration(''24h''))'
               kubeProviderRef:
-                description: The KubeProvider whose cluster holds the Kustomization. Its grants have to admit this namespace.
+                description: The KubeProvider for the Kustomization's cluster. Its allowedApplierClaims must allow this namespace.
                 properties:
                   name:
                     description: Name of the object.
@@ -77,7 +77,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the object. Omitted, it is this object's own namespace.
+                    description: Namespace of the object. Defaults to this object's namespace.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -96,7 +96,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the object. Omitted, it is this object's own namespace.
+                    description: Namespace of the object. Defaults to this object's namespace.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -111,10 +111,10 @@ spec:
             - kustomizationRef
             type: object
           status:
-            description: What is known about a FluxClaim.
+            description: Observed state of a FluxClaim.
             properties:
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -122,29 +122,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -161,27 +161,27 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastHandledReconcileAt:
-                description: The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
               operation:
-                description: The last apply that was asked for.
+                description: The last requested apply.
                 properties:
                   appliedRevision:
-                    description: The revision that the applier says it applied.
+                    description: The revision that the applier reports as applied.
                     type: string
                   commit:
-                    description: The commit that was asked for.
+                    description: The requested commit.
                     type: string
                   finishedAt:
-                    description: When it was seen to be complete.
+                    description: When the apply was observed to be complete.
                     format: date-time
                     type: string
                   phase:
-                    description: How far it is. Requested, Running, Settling and Unresolved are in flight; Succeeded and Failed are complete.
+                    description: Requested, Running, Settling and Unresolved are in progress; Succeeded and Failed are final.
                     enum:
                     - Requested
                     - Running
@@ -191,7 +191,7 @@ spec:
                     - Failed
                     type: string
                   reason:
-                    description: Why it was asked for; absent when the applier was set going by somebody else.
+                    description: Why the apply was requested. Absent if somebody else triggered it.
                     enum:
                     - ForeignCommit
                     - Refusal
@@ -199,7 +199,7 @@ spec:
                     - CatchUp
                     type: string
                   requestedAt:
-                    description: When it was asked for.
+                    description: When the apply was requested.
                     format: date-time
                     type: string
                   suspendToken:
@@ -212,24 +212,24 @@ spec:
                 - phase
                 type: object
               repairPending:
-                description: Whether an apply wrote over a later edit, so that the cluster runs the older value until a Repair.
+                description: Whether an apply overwrote a newer edit, so that the cluster has the older value until it is repaired.
                 type: boolean
               source:
                 description: What the Kustomization applies, as last read.
                 properties:
                   alsoAppliedBy:
-                    description: What else applies the same GitRepository and is held by no FluxClaim. For information only.
+                    description: Other unclaimed appliers of the same GitRepository. For information only.
                     items:
-                      description: An applier that nobody holds.
+                      description: An unclaimed applier.
                       properties:
                         kind:
-                          description: Its kind.
+                          description: Kind of the applier.
                           type: string
                         name:
-                          description: Its name.
+                          description: Name of the applier.
                           type: string
                         namespace:
-                          description: Its namespace.
+                          description: Namespace of the applier.
                           type: string
                       required:
                       - kind

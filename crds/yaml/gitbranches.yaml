@@ -51,24 +51,24 @@ spec:
     name: v1alpha3
     schema:
       openAPIV3Schema:
-        description: GitBranch is one branch of a GitProvider's repository, and holds it for every GitTarget that writes it.
+        description: GitBranch claims one branch of a GitProvider's repository for the GitTargets that write to it.
         properties:
           spec:
-            description: What a GitBranch asks for.
+            description: Desired state of a GitBranch.
             properties:
               allowedGitTargets:
                 default:
                 - consumerNamespaces:
                     from: Same
-                description: 'Which namespaces'' GitTargets may write through this branch. Omitted, this branch''s own namespace; an empty list admits nobody. Default: [{"consumerNamespaces":{"from":"Same"}}].'
+                description: 'Grants that allow GitTargets to write to this branch. By default, those in this namespace are allowed. An empty list allows nobody. Default: [{"consumerNamespaces":{"from":"Same"}}].'
                 items:
                   description: Lets GitTargets write through a GitBranch.
                   properties:
                     consumerNamespaces:
-                      description: Which namespaces' GitTargets this grant admits.
+                      description: Namespaces whose GitTargets are allowed.
                       properties:
                         from:
-                          description: 'Which namespaces: Same is the namespace of the object that holds this grant, Names is exactly those in names, Selector is those whose labels match selector, All is every namespace.'
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
                           enum:
                           - Same
                           - Names
@@ -91,10 +91,10 @@ spec:
                           minItems: 1
                           type: array
                         selector:
-                          description: 'Selects namespaces of the control cluster by their labels; only with from: Selector. It must hold at least one requirement.'
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
                           properties:
                             matchExpressions:
-                              description: Further requirements. All of them, and all of matchLabels, have to hold.
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
                               items:
                                 properties:
                                   key:
@@ -118,7 +118,7 @@ spec:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels and the value that each has to have.
+                              description: Labels that must have these values.
                               maxProperties: 64
                               type: object
                           type: object
@@ -149,7 +149,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               branch:
-                description: The branch to write, without refs/heads/. One GitBranch at a time holds a branch of a repository.
+                description: The branch to write, without refs/heads/. Only one GitBranch can own a branch of a repository.
                 maxLength: 244
                 minLength: 1
                 type: string
@@ -159,7 +159,7 @@ spec:
                 - message: not a name that Git accepts for a branch
                   rule: self != '@' && self != 'HEAD' && !self.startsWith('-') && !self.endsWith('.') && !self.matches('[\\x00-\\x20\\x7f~^:?*\\[\\\\]|\\.\\.|@\\{|//|^/|/$|(^|/)\\.|\\.lock(/|$)')
               gitProviderRef:
-                description: The GitProvider whose repository and credential write this branch. One of its grants has to admit this namespace and this branch.
+                description: The GitProvider with the repository and credential. Its allowedGitBranches must allow this namespace and branch.
                 properties:
                   name:
                     description: Name of the object.
@@ -167,7 +167,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the object. Omitted, it is this object's own namespace.
+                    description: Namespace of the object. Defaults to this object's namespace.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -178,7 +178,7 @@ spec:
                 - message: 'gitProviderRef is immutable: delete this object and create a new one'
                   rule: self == oldSelf
               parentBranch:
-                description: The branch from which a branch that the remote does not have yet is created; it is only read. Omitted, it is the remote's default branch.
+                description: The branch to start from if the branch does not exist yet. It is never written. Defaults to the remote's default branch.
                 maxLength: 244
                 minLength: 1
                 type: string
@@ -194,10 +194,10 @@ spec:
               message: 'parentBranch is immutable, adding or removing it included: delete this object and create a new one'
               rule: has(self.parentBranch) == has(oldSelf.parentBranch) && (!has(self.parentBranch) || self.parentBranch == oldSelf.parentBranch)
           status:
-            description: What is known about a GitBranch.
+            description: Observed state of a GitBranch.
             properties:
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -205,29 +205,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -244,33 +244,33 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               gitTargetCount:
-                description: How many GitTargets name this GitBranch, from any namespace.
+                description: Number of GitTargets, in any namespace, that refer to this GitBranch.
                 format: int32
                 minimum: 0.0
                 type: integer
               lastHandledReconcileAt:
-                description: The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               lastPushNoticeAt:
-                description: When a GitReceiver last delivered a push to this branch. It records receipt, not what was found.
+                description: When a GitReceiver last received a push notification for this branch.
                 format: date-time
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
               remote:
-                description: Where the branch is on the remote, as last proved.
+                description: The last verified state of the branch on the remote.
                 properties:
                   commit:
-                    description: The commit that the branch is at; empty while the branch is not on the remote.
+                    description: The tip of the branch. Empty if the branch does not exist on the remote.
                     type: string
                   lastVerifiedAt:
-                    description: When that was last proved.
+                    description: When the tip was last verified.
                     format: date-time
                     type: string
                   parent:
-                    description: What the branch would be created from; only while the branch is not on the remote.
+                    description: The branch to start from. Set only while the branch does not exist on the remote.
                     properties:
                       branch:
                         description: 'The parent branch: the configured one, or the remote''s default branch.'
@@ -279,7 +279,7 @@ spec:
                         description: The commit that the first commit would build on; only when Found.
                         type: string
                       state:
-                        description: Found is a branch to build on, Missing is one that the remote does not have, Unborn is an empty repository in which the first commit starts the history.
+                        description: Found if the parent exists, Missing if it does not, or Unborn if the repository is empty.
                         enum:
                         - Found
                         - Missing
@@ -289,7 +289,7 @@ spec:
                     - state
                     type: object
                   verifiedBy:
-                    description: 'What proved it: Push is a ref update of ours that the server accepted, Fetch is a look.'
+                    description: 'How the tip was verified: by a successful Push, or by reading the remote (Fetch).'
                     enum:
                     - Push
                     - Fetch
@@ -298,7 +298,7 @@ spec:
                 - commit
                 type: object
               repository:
-                description: The repository in its normalised spelling, one half of the key that one GitBranch holds.
+                description: The normalized repository URL, used to detect conflicting GitBranches.
                 type: string
             type: object
         required:

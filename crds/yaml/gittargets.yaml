@@ -84,21 +84,21 @@ spec:
         description: GitTarget mirrors a source cluster into one folder of a GitBranch.
         properties:
           spec:
-            description: What a GitTarget asks for.
+            description: Desired state of a GitTarget.
             properties:
               allowedCommitRequests:
                 default:
                 - consumerNamespaces:
                     from: Same
-                description: 'Which CommitRequests may save this target''s windows. Omitted, those of this target''s own namespace; an empty list admits none. Default: [{"consumerNamespaces":{"from":"Same"}}].'
+                description: 'Grants that allow CommitRequests for this target. By default, those in this namespace are allowed. An empty list allows none. Default: [{"consumerNamespaces":{"from":"Same"}}].'
                 items:
                   description: Lets CommitRequests save a GitTarget's commit windows.
                   properties:
                     consumerNamespaces:
-                      description: Admits requests made on the control cluster, by their namespace.
+                      description: Namespaces of the control cluster whose CommitRequests are allowed.
                       properties:
                         from:
-                          description: 'Which namespaces: Same is the namespace of the object that holds this grant, Names is exactly those in names, Selector is those whose labels match selector, All is every namespace.'
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
                           enum:
                           - Same
                           - Names
@@ -121,10 +121,10 @@ spec:
                           minItems: 1
                           type: array
                         selector:
-                          description: 'Selects namespaces of the control cluster by their labels; only with from: Selector. It must hold at least one requirement.'
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
                           properties:
                             matchExpressions:
-                              description: Further requirements. All of them, and all of matchLabels, have to hold.
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
                               items:
                                 properties:
                                   key:
@@ -148,7 +148,7 @@ spec:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels and the value that each has to have.
+                              description: Labels that must have these values.
                               maxProperties: 64
                               type: object
                           type: object
@@ -173,7 +173,7 @@ spec:
                         message: 'selector goes only with from: Selector'
                         rule: '!has(self.selector) || self.from == ''Selector'''
                     sourceNamespaces:
-                      description: 'Admits requests made on the cluster that the GitTarget mirrors: exact namespace names, or * for every namespace that it may mirror.'
+                      description: 'Namespaces of the source cluster whose CommitRequests are allowed: exact names, or * for every namespace that the GitTarget may mirror.'
                       items:
                         maxLength: 63
                         type: string
@@ -193,7 +193,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               applierClaimRef:
-                description: The claim in this namespace that holds the applier of this folder, which is then asked to apply. Omitted, an applier applies on its own schedule.
+                description: 'The FluxClaim or ArgoCDClaim in this namespace for the applier of this folder. Not implemented yet: the applier follows its own schedule.'
                 properties:
                   kind:
                     description: Kind of the claim.
@@ -214,26 +214,26 @@ spec:
                 description: 'Always refused: the branch is named by the GitBranch in gitBranchRef.'
                 type: string
               commit:
-                description: How writes become commits.
+                description: Commit window and commit message settings.
                 properties:
                   message:
-                    description: How commits are phrased.
+                    description: Go templates for commit messages.
                     properties:
                       liveTemplate:
-                        description: For a window of live writes.
+                        description: Template for commits of live changes.
                         type: string
                       reconcileTemplate:
-                        description: For a snapshot or a resync.
+                        description: Template for commits of a snapshot or resync.
                         type: string
                       requestTemplate:
-                        description: For a window that a CommitRequest attached to; it frames the request's own message.
+                        description: Template for commits requested by a CommitRequest; it wraps the request's message.
                         type: string
                     type: object
                   window:
-                    description: When a commit window closes. A window takes these timers when it opens.
+                    description: When a commit window closes. A change applies from the next window.
                     properties:
                       idleTimeout:
-                        description: Closes a window after this much silence; 0s commits every write on its own. Omitted, it is 5s or maxDuration, whichever is shorter.
+                        description: Closes a window after this long without a change; 0s commits each change separately. Defaults to 5s or maxDuration, whichever is shorter.
                         maxLength: 64
                         pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
                         type: string
@@ -242,7 +242,7 @@ spec:
                           rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''24h'')'
                       maxDuration:
                         default: 1m
-                        description: 'Closes a window this long after it opened, however much keeps arriving. Default: "1m".'
+                        description: 'Closes a window this long after it opened, even if changes keep arriving. Default: "1m".'
                         maxLength: 64
                         pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
                         type: string
@@ -256,28 +256,28 @@ spec:
                       rule: '!(has(self.idleTimeout) && has(self.maxDuration) && self.idleTimeout.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') && self.maxDuration.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'')) || duration(self.idleTimeout) <= duration(self.maxDuration)'
                 type: object
               encryption:
-                description: Encrypts sensitive resources. Omitted, they are refused.
+                description: Encryption of sensitive resources. If omitted, they are refused.
                 properties:
                   age:
                     description: Encryption for age recipients.
                     properties:
                       enabled:
                         default: false
-                        description: 'Turns it on. Default: false.'
+                        description: 'Enables age encryption. Default: false.'
                         type: boolean
                       recipients:
-                        description: Who can decrypt.
+                        description: The recipients that can decrypt.
                         properties:
                           extractFromSecret:
                             default: false
-                            description: 'Adds the public halves of the keys in secretRef. Default: false.'
+                            description: 'Adds the public keys of the private keys in secretRef. Default: false.'
                             type: boolean
                           generateWhenMissing:
                             default: false
-                            description: 'Creates a key in secretRef when it holds none. It needs extractFromSecret. Default: false.'
+                            description: 'Generates a key in secretRef if it has none. Requires extractFromSecret. Default: false.'
                             type: boolean
                           publicKeys:
-                            description: Public keys, written out.
+                            description: Age public keys.
                             items:
                               maxLength: 4096
                               minLength: 1
@@ -297,7 +297,7 @@ spec:
                     properties:
                       group:
                         default: ''
-                        description: 'API group of the referenced object; only the core group holds Secrets. Default: "".'
+                        description: 'API group of the referenced object; always the core group. Default: "".'
                         enum:
                         - ''
                         type: string
@@ -317,7 +317,7 @@ spec:
                     type: object
                 type: object
               gitBranchRef:
-                description: The GitBranch that this target writes. Its grants have to admit this namespace.
+                description: The GitBranch to write to. Its allowedGitTargets must allow this namespace.
                 properties:
                   name:
                     description: Name of the object.
@@ -325,7 +325,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the object. Omitted, it is this object's own namespace.
+                    description: Namespace of the object. Defaults to this object's namespace.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -340,7 +340,7 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               kubeProviderRef:
-                description: The KubeProvider to mirror from. Its grants have to admit this namespace.
+                description: The KubeProvider to mirror from. Its allowedGitTargets must allow this namespace.
                 properties:
                   name:
                     description: Name of the object.
@@ -348,7 +348,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the object. Omitted, it is this object's own namespace.
+                    description: Namespace of the object. Defaults to this object's namespace.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -360,7 +360,7 @@ spec:
                   rule: self == oldSelf
               onRefusal:
                 default: Ignore
-                description: 'What follows when an edit has no legal destination. Reapply asks the applier to put Git back over it. Default: "Ignore".'
+                description: 'What to do after an edit is refused. Reapply asks the applier to restore the state in Git; it needs an applier claim, which is not implemented yet. Default: "Ignore".'
                 enum:
                 - Ignore
                 - Reapply
@@ -383,7 +383,7 @@ spec:
                 - message: path has no backslash and no control character
                   rule: '!self.matches(''[\\x00-\\x1f\\x7f\\\\]'')'
               placement:
-                description: Where a resource that has no document yet is written. An existing document stays where it is.
+                description: Where to write an object that has no document yet. Existing documents are never moved.
                 properties:
                   byType:
                     additionalProperties:
@@ -395,7 +395,7 @@ spec:
                     description: Path template for every type that byType does not name.
                     type: string
                   useKustomize:
-                    description: Creates a kustomization.yaml at path when none governs a new document. A new document joins one that does in any case.
+                    description: Creates a kustomization.yaml in path if the folder has none. New documents are always added to an existing kustomization.
                     type: boolean
                 type: object
               prune:
@@ -403,7 +403,7 @@ spec:
                 properties:
                   mode:
                     default: OnEvent
-                    description: 'Never keeps every document. OnEvent removes a document when a delete was seen. Always also removes what a complete snapshot does not hold. Default: "OnEvent".'
+                    description: 'Never keeps every document. OnEvent removes a document when its deletion is observed. Always also removes documents whose objects are missing from a complete snapshot. Default: "OnEvent".'
                     enum:
                     - Never
                     - OnEvent
@@ -411,11 +411,11 @@ spec:
                     type: string
                 type: object
               serializeNamespace:
-                description: Whether documents carry their own metadata.namespace. Omitted, it follows from the folder for each document; an explicit false admits one source namespace only.
+                description: Whether documents contain metadata.namespace. If omitted, this is decided per document from the folder. With false, the target can mirror only one source namespace.
                 type: boolean
               suspend:
                 default: false
-                description: 'Stops writing without deleting the target. Watches and scans go on. Default: false.'
+                description: 'Stops writing to Git. Watches and folder scans continue. Default: false.'
                 type: boolean
             required:
             - gitBranchRef
@@ -436,7 +436,7 @@ spec:
               message: 'parentBranch belongs to the GitBranch: name a GitBranch in spec.gitBranchRef'
               rule: '!has(self.parentBranch)'
           status:
-            description: What is known about a GitTarget.
+            description: Observed state of a GitTarget.
             properties:
               branch:
                 description: The branch that the GitBranch writes.
@@ -445,7 +445,7 @@ spec:
                 description: The last published commit that touched this target's folder.
                 type: string
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -453,29 +453,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -492,29 +492,29 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastHandledReconcileAt:
-                description: The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
               pendingWrites:
-                description: How many decided writes the Git server has not accepted yet.
+                description: Number of writes that have not been pushed yet.
                 format: int32
                 minimum: 0.0
                 type: integer
               placement:
-                description: What the last scan learned about the folder.
+                description: The layout of the folder at the last scan.
                 properties:
                   mode:
-                    description: How the folder is written; absent while it covers several render roots.
+                    description: The kind of folder. Absent if it has several render roots.
                     enum:
                     - Plain
                     - KustomizeRoot
                     - KustomizeOverlay
                     type: string
                   readOnlyBases:
-                    description: Directories that the folder renders and never writes, as its kustomization spells them.
+                    description: Directories outside the folder that its kustomization includes. They are never written.
                     items:
                       type: string
                     type: array
@@ -522,29 +522,29 @@ spec:
                     description: The kustomization directory that governs new documents, relative to spec.path; . is the folder itself.
                     type: string
                   resolvedAt:
-                    description: When this resolution was first seen; it moves only when the resolution does.
+                    description: When this layout was first seen.
                     format: date-time
                     type: string
                   resolvedAtCommit:
-                    description: The commit at which this resolution was first seen.
+                    description: The commit at which this layout was first seen.
                     type: string
                 type: object
               retention:
-                description: How many documents the prune mode keeps; absent until a resync counted them, and while suspended.
+                description: Documents kept because of the prune mode. Absent before the first resync and while suspended.
                 properties:
                   lastChangedAt:
-                    description: When the count or the mode last changed; says nothing about when it was last counted.
+                    description: When the count or the mode last changed.
                     format: date-time
                     type: string
                   mode:
-                    description: The mode under which the count was made.
+                    description: The prune mode at the time of the count.
                     enum:
                     - Never
                     - OnEvent
                     - Always
                     type: string
                   retainedDocuments:
-                    description: Documents that a converged mirror would not hold.
+                    description: Number of documents whose objects no longer exist.
                     format: int32
                     minimum: 0.0
                     type: integer
@@ -558,28 +558,28 @@ spec:
                 minimum: 0.0
                 type: integer
               streams:
-                description: How many watches this target has and how far they are.
+                description: This target's watches, counted by state.
                 properties:
                   blocked:
-                    description: Waiting for something to be repaired.
+                    description: Watches that cannot run.
                     format: int32
                     minimum: 0.0
                     type: integer
                   ready:
-                    description: Past their initial replay.
+                    description: Watches that have finished their initial replay.
                     format: int32
                     minimum: 0.0
                     type: integer
                   replaying:
-                    description: Replaying what exists.
+                    description: Watches that are replaying existing objects.
                     format: int32
                     minimum: 0.0
                     type: integer
                   summary:
-                    description: Ready ones of all, for the column.
+                    description: READY/TOTAL, for kubectl get.
                     type: string
                   total:
-                    description: All of them.
+                    description: Number of watches.
                     format: int32
                     minimum: 0.0
                     type: integer

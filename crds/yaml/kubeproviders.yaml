@@ -44,10 +44,10 @@ spec:
     name: v1alpha3
     schema:
       openAPIV3Schema:
-        description: KubeProvider is a Kubernetes cluster to mirror from, with the credential that reads it, and says who may use it.
+        description: KubeProvider defines a cluster to mirror, its credential, and who may use it.
         properties:
           spec:
-            description: What a KubeProvider asks for.
+            description: Desired state of a KubeProvider.
             properties:
               allowedApplierClaims:
                 default:
@@ -55,12 +55,12 @@ spec:
                   - '{consumer.namespace}'
                   consumerNamespaces:
                     from: Same
-                description: 'Which namespaces'' applier claims may hold an applier through this provider, and where it may live. Omitted, this provider''s own namespace, for appliers in the namespace of the same name; an empty list admits nobody. Default: [{"applierNamespaces":["{consumer.namespace}"],"consumerNamespaces":{"from":"Same"}}].'
+                description: 'Grants that allow FluxClaims and ArgoCDClaims to control an applier through this provider. By default, claims in this namespace may control appliers in the namespace of the same name. An empty list allows nobody. Default: [{"applierNamespaces":["{consumer.namespace}"],"consumerNamespaces":{"from":"Same"}}].'
                 items:
-                  description: Lets applier claims hold an applier through a KubeProvider.
+                  description: Lets applier claims control an applier through a KubeProvider.
                   properties:
                     applierNamespaces:
-                      description: 'The namespaces in which that applier may live: exact names, {consumer.namespace} for the one named like the claim''s own, or * for every one.'
+                      description: 'Namespaces that the applier may be in: exact names, {consumer.namespace} for the claim''s own namespace name, or * for all.'
                       items:
                         maxLength: 63
                         type: string
@@ -73,10 +73,10 @@ spec:
                       minItems: 1
                       type: array
                     consumerNamespaces:
-                      description: Which namespaces' FluxClaims and ArgoCDClaims this grant admits.
+                      description: Namespaces whose FluxClaims and ArgoCDClaims are allowed.
                       properties:
                         from:
-                          description: 'Which namespaces: Same is the namespace of the object that holds this grant, Names is exactly those in names, Selector is those whose labels match selector, All is every namespace.'
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
                           enum:
                           - Same
                           - Names
@@ -99,10 +99,10 @@ spec:
                           minItems: 1
                           type: array
                         selector:
-                          description: 'Selects namespaces of the control cluster by their labels; only with from: Selector. It must hold at least one requirement.'
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
                           properties:
                             matchExpressions:
-                              description: Further requirements. All of them, and all of matchLabels, have to hold.
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
                               items:
                                 properties:
                                   key:
@@ -126,7 +126,7 @@ spec:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels and the value that each has to have.
+                              description: Labels that must have these values.
                               maxProperties: 64
                               type: object
                           type: object
@@ -163,12 +163,12 @@ spec:
                     from: Same
                   sourceNamespaces:
                   - '{consumer.namespace}'
-                description: 'Which namespaces'' GitTargets may mirror through this provider, and what. Omitted, this provider''s own namespace mirrors the namespace of the same name; an empty list admits nobody. Default: [{"consumerNamespaces":{"from":"Same"},"sourceNamespaces":["{consumer.namespace}"]}].'
+                description: 'Grants that allow GitTargets to mirror through this provider. By default, GitTargets in this namespace may mirror the source namespace of the same name. An empty list allows nobody. Default: [{"consumerNamespaces":{"from":"Same"},"sourceNamespaces":["{consumer.namespace}"]}].'
                 items:
                   description: Lets GitTargets mirror through a KubeProvider.
                   properties:
                     clusterResources:
-                      description: 'The cluster-scoped types that they may mirror: resource.group, a bare resource for the core group, or * for every one, those installed later included.'
+                      description: 'Cluster-scoped types that they may mirror: resource.group, a bare resource for the core group, or * for all, including types installed later.'
                       items:
                         maxLength: 317
                         type: string
@@ -181,10 +181,10 @@ spec:
                       minItems: 1
                       type: array
                     consumerNamespaces:
-                      description: Which namespaces' GitTargets this grant admits.
+                      description: Namespaces whose GitTargets are allowed.
                       properties:
                         from:
-                          description: 'Which namespaces: Same is the namespace of the object that holds this grant, Names is exactly those in names, Selector is those whose labels match selector, All is every namespace.'
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
                           enum:
                           - Same
                           - Names
@@ -207,10 +207,10 @@ spec:
                           minItems: 1
                           type: array
                         selector:
-                          description: 'Selects namespaces of the control cluster by their labels; only with from: Selector. It must hold at least one requirement.'
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
                           properties:
                             matchExpressions:
-                              description: Further requirements. All of them, and all of matchLabels, have to hold.
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
                               items:
                                 properties:
                                   key:
@@ -234,7 +234,7 @@ spec:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels and the value that each has to have.
+                              description: Labels that must have these values.
                               maxProperties: 64
                               type: object
                           type: object
@@ -259,7 +259,7 @@ spec:
                         message: 'selector goes only with from: Selector'
                         rule: '!has(self.selector) || self.from == ''Selector'''
                     sourceNamespaces:
-                      description: 'The namespaces of the source cluster that they may mirror: exact names, {consumer.namespace} for the one named like the GitTarget''s own, or * for every one.'
+                      description: 'Source namespaces that they may mirror: exact names, {consumer.namespace} for the GitTarget''s own namespace name, or * for all.'
                       items:
                         maxLength: 63
                         type: string
@@ -281,10 +281,10 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               attribution:
-                description: How this cluster's audit facts are found.
+                description: Author attribution settings for this cluster.
                 properties:
                   auditRoute:
-                    description: The route on which this cluster's audit events are delivered. One namespace holds a route. Omitted, it is NAMESPACE.NAME of this object.
+                    description: The route on which this cluster's audit events arrive. A route belongs to one namespace. Defaults to NAMESPACE.NAME of this object.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -292,37 +292,37 @@ spec:
                       rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                 type: object
               client:
-                description: Limits of the client for this cluster. Not beside inCluster.
+                description: Client rate limits for this cluster. Not allowed with inCluster.
                 properties:
                   burst:
                     default: 30
-                    description: 'Requests that may go out at once. Default: 30.'
+                    description: 'Maximum burst of requests. Default: 30.'
                     format: int32
                     minimum: 1.0
                     type: integer
                   qps:
                     default: 20
-                    description: 'Requests a second in the long run. Default: 20.'
+                    description: 'Sustained requests per second. Default: 20.'
                     format: int32
                     minimum: 1.0
                     type: integer
                 type: object
               commitRequests:
                 default: Ignore
-                description: 'Whether CommitRequests made on this cluster are served, and finished ones deleted. Default: "Ignore".'
+                description: 'Whether CommitRequests created in this cluster are served, and whether finished ones are deleted. Default: "Ignore".'
                 enum:
                 - Ignore
                 - Reconcile
                 - ReconcileAndDeleteFinished
                 type: string
               inCluster:
-                description: Uses the operator's own identity in the cluster that it runs in, for a provider that the installation lists. Set this or secretRef.
+                description: Uses the operator's own ServiceAccount in its own cluster. The provider must be listed in --in-cluster-kube-providers. Set either this or secretRef.
                 type: object
               secretRef:
-                description: Secret in this namespace with a kubeconfig of the cluster. Set this or inCluster.
+                description: Secret in this namespace with a kubeconfig for the cluster. Set either this or inCluster.
                 properties:
                   key:
-                    description: Key in the Secret. Omitted, value is read, then value.yaml.
+                    description: Key in the Secret. Defaults to value, then value.yaml.
                     maxLength: 253
                     type: string
                   name:
@@ -350,23 +350,23 @@ spec:
               message: 'an inCluster provider takes only Ignore: the requests of the operator''s own cluster are always served'
               rule: '!has(self.inCluster) || !has(self.commitRequests) || self.commitRequests == ''Ignore'''
           status:
-            description: What is known about a KubeProvider.
+            description: Observed state of a KubeProvider.
             properties:
               auditRoute:
-                description: The audit route in effect, to which AuditFactsReceived belongs.
+                description: The audit route in use, which AuditFactsReceived refers to.
                 type: string
               commitRequests:
-                description: How the CommitRequests of this cluster are served; absent while they are ignored.
+                description: Where this cluster's CommitRequests are watched. Absent while they are ignored.
                 properties:
                   namespaces:
                     default: []
-                    description: 'The namespaces that are watched; * alone is one watch across the cluster. Default: [].'
+                    description: 'The watched namespaces; * is a single cluster-wide watch. Default: [].'
                     items:
                       type: string
                     type: array
                 type: object
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -374,29 +374,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -413,10 +413,10 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastHandledReconcileAt:
-                description: The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
             type: object

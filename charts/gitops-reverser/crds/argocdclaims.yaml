@@ -54,10 +54,10 @@ spec:
     name: v1alpha3
     schema:
       openAPIV3Schema:
-        description: ArgoCDClaim holds an Argo CD Application, so that GitOps Reverser decides when it syncs.
+        description: ArgoCDClaim is reserved for controlling when an Argo CD Application syncs. It has no controller yet.
         properties:
           spec:
-            description: What an ArgoCDClaim asks for.
+            description: Desired state of an ArgoCDClaim.
             properties:
               applicationRef:
                 description: The Application that syncs the folders of the GitTargets that name this claim.
@@ -68,7 +68,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the object. Omitted, it is this object's own namespace.
+                    description: Namespace of the object. Defaults to this object's namespace.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -80,7 +80,7 @@ spec:
                   rule: self == oldSelf
               catchUpAfter:
                 default: 0s
-                description: 'How long the Application may stay behind the branch after a push of our own before it is asked to catch up. 0s never asks for that: a sync runs the Application''s hooks. Default: "0s".'
+                description: 'How long after a push to wait before asking the Application to sync. 0s disables this, because a sync runs the Application''s hooks. Default: "0s".'
                 maxLength: 64
                 pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
                 type: string
@@ -88,7 +88,7 @@ spec:
                 - message: must be 0s, or from 10s to 24h
                   rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) == duration(''0s'') || (duration(self) >= duration(''10s'') && duration(self) <= duration(''24h''))'
               kubeProviderRef:
-                description: The KubeProvider whose cluster holds the Application. Its grants have to admit this namespace.
+                description: The KubeProvider for the Application's cluster. Its allowedApplierClaims must allow this namespace.
                 properties:
                   name:
                     description: Name of the object.
@@ -96,7 +96,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the object. Omitted, it is this object's own namespace.
+                    description: Namespace of the object. Defaults to this object's namespace.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -111,10 +111,10 @@ spec:
             - kubeProviderRef
             type: object
           status:
-            description: What is known about an ArgoCDClaim.
+            description: Observed state of an ArgoCDClaim.
             properties:
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -122,29 +122,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -161,27 +161,27 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastHandledReconcileAt:
-                description: The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
               operation:
-                description: The last sync that was asked for.
+                description: The last requested sync.
                 properties:
                   appliedRevision:
-                    description: The revision that the applier says it applied.
+                    description: The revision that the applier reports as applied.
                     type: string
                   commit:
-                    description: The commit that was asked for.
+                    description: The requested commit.
                     type: string
                   finishedAt:
-                    description: When it was seen to be complete.
+                    description: When the apply was observed to be complete.
                     format: date-time
                     type: string
                   phase:
-                    description: How far it is. Requested, Running, Settling and Unresolved are in flight; Succeeded and Failed are complete.
+                    description: Requested, Running, Settling and Unresolved are in progress; Succeeded and Failed are final.
                     enum:
                     - Requested
                     - Running
@@ -191,7 +191,7 @@ spec:
                     - Failed
                     type: string
                   reason:
-                    description: Why it was asked for; absent when the applier was set going by somebody else.
+                    description: Why the apply was requested. Absent if somebody else triggered it.
                     enum:
                     - ForeignCommit
                     - Refusal
@@ -199,7 +199,7 @@ spec:
                     - CatchUp
                     type: string
                   requestedAt:
-                    description: When it was asked for.
+                    description: When the apply was requested.
                     format: date-time
                     type: string
                   suspendToken:
@@ -212,7 +212,7 @@ spec:
                 - phase
                 type: object
               repairPending:
-                description: Whether a sync wrote over a later edit, so that the cluster runs the older value until a Repair.
+                description: Whether a sync overwrote a newer edit, so that the cluster has the older value until it is repaired.
                 type: boolean
               source:
                 description: What the Application syncs, as last read.

@@ -36,18 +36,18 @@ spec:
     name: v1alpha3
     schema:
       openAPIV3Schema:
-        description: GitProvider is a Git repository with the credential that writes it, and says who may claim its branches.
+        description: GitProvider defines a Git repository, its credential, and who may claim its branches.
         properties:
           spec:
-            description: What a GitProvider asks for.
+            description: Desired state of a GitProvider.
             properties:
               allowedGitBranches:
-                description: Which namespaces' GitBranches may claim which branches with this credential. Omitted or empty it admits nobody, this object's own namespace included.
+                description: Grants that allow GitBranches to claim branches with this credential. If omitted or empty, nobody is allowed, not even this namespace.
                 items:
                   description: Lets GitBranches claim branches through a GitProvider.
                   properties:
                     branchPatterns:
-                      description: The branches they may claim. A pattern is matched against the whole branch name; * stands for any sequence of characters, slashes included. {consumer.namespace} and {consumer.name} stand for the GitBranch's own, each as a whole path segment.
+                      description: Branches that they may claim. A pattern matches the whole name, and * matches any characters, including slashes. {consumer.namespace} and {consumer.name} expand to those of the GitBranch and must be whole path segments.
                       items:
                         maxLength: 255
                         type: string
@@ -68,10 +68,10 @@ spec:
                       minItems: 1
                       type: array
                     consumerNamespaces:
-                      description: Which namespaces' GitBranches this grant admits.
+                      description: Namespaces whose GitBranches are allowed.
                       properties:
                         from:
-                          description: 'Which namespaces: Same is the namespace of the object that holds this grant, Names is exactly those in names, Selector is those whose labels match selector, All is every namespace.'
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
                           enum:
                           - Same
                           - Names
@@ -94,10 +94,10 @@ spec:
                           minItems: 1
                           type: array
                         selector:
-                          description: 'Selects namespaces of the control cluster by their labels; only with from: Selector. It must hold at least one requirement.'
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
                           properties:
                             matchExpressions:
-                              description: Further requirements. All of them, and all of matchLabels, have to hold.
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
                               items:
                                 properties:
                                   key:
@@ -121,7 +121,7 @@ spec:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels and the value that each has to have.
+                              description: Labels that must have these values.
                               maxProperties: 64
                               type: object
                           type: object
@@ -153,37 +153,37 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               commit:
-                description: Under which identity this connection commits.
+                description: Committer identity and commit signing.
                 properties:
                   committer:
-                    description: Who is written as the Git committer.
+                    description: The Git committer of every commit.
                     properties:
                       email:
-                        description: Email address of the committer. Omitted, it is noreply@configbutler.ai.
+                        description: Email address of the committer. Defaults to noreply@configbutler.ai.
                         maxLength: 256
                         type: string
                       name:
-                        description: Name of the committer. Omitted, it is GitOps Reverser.
+                        description: Name of the committer. Defaults to GitOps Reverser.
                         maxLength: 256
                         type: string
                     type: object
                   message:
-                    description: 'Always refused: the wording of commits belongs to the folder, GitTarget spec.commit.message.'
+                    description: 'Always refused: set spec.commit.message of the GitTarget instead.'
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   signing:
-                    description: Signs commits with an SSH key. Omitted, commits are not signed.
+                    description: Signs commits with an SSH key. If omitted, commits are not signed.
                     properties:
                       generateWhenMissing:
                         default: false
                         description: 'Creates the Secret with a new key when it does not exist. Default: false.'
                         type: boolean
                       secretRef:
-                        description: Secret in this namespace with the key signing.key and, for an encrypted key, passphrase.
+                        description: Secret in this namespace with the private key in signing.key and, if it is encrypted, its passphrase in passphrase.
                         properties:
                           group:
                             default: ''
-                            description: 'API group of the referenced object; only the core group holds Secrets. Default: "".'
+                            description: 'API group of the referenced object; always the core group. Default: "".'
                             enum:
                             - ''
                             type: string
@@ -210,11 +210,11 @@ spec:
                   message: 'commit messages are set where the folder is: use spec.commit.message of the GitTarget'
                   rule: '!has(self.message)'
               knownHostsRef:
-                description: ConfigMap or Secret in this namespace with SSH host keys that several providers share. Host keys in the credential Secret come first.
+                description: ConfigMap or Secret in this namespace with SSH host keys. Host keys in the credential Secret take precedence.
                 properties:
                   kind:
                     default: ConfigMap
-                    description: 'Kind of the object that holds the host keys. Default: "ConfigMap".'
+                    description: 'Kind of the object that contains the host keys. Default: "ConfigMap".'
                     enum:
                     - ConfigMap
                     - Secret
@@ -228,11 +228,11 @@ spec:
                 - name
                 type: object
               secretRef:
-                description: Secret in this namespace with the credential that writes the repository. Omitted, the access is anonymous.
+                description: Secret in this namespace with a credential that can push to the repository. If omitted, access is anonymous.
                 properties:
                   group:
                     default: ''
-                    description: 'API group of the referenced object; only the core group holds Secrets. Default: "".'
+                    description: 'API group of the referenced object; always the core group. Default: "".'
                     enum:
                     - ''
                     type: string
@@ -262,10 +262,10 @@ spec:
             - url
             type: object
           status:
-            description: What is known about a GitProvider.
+            description: Observed state of a GitProvider.
             properties:
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -273,29 +273,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -312,18 +312,18 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastHandledReconcileAt:
-                description: The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               lastVerifiedAt:
-                description: When the credential and the repository were last proved together. A failure leaves it as it is, so it tells when the provider last worked.
+                description: Time of the last successful connection to the repository. A failed check does not change it.
                 format: date-time
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
               signingPublicKey:
-                description: Public half of the signing key, to be registered with the Git host.
+                description: Public signing key, to register with the Git host.
                 type: string
             type: object
         required:

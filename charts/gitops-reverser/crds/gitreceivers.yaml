@@ -36,13 +36,13 @@ spec:
     name: v1alpha3
     schema:
       openAPIV3Schema:
-        description: GitReceiver is the endpoint that a Git host notifies of a push.
+        description: GitReceiver defines a webhook that a Git host calls after a push.
         properties:
           spec:
-            description: What a GitReceiver asks for.
+            description: Desired state of a GitReceiver.
             properties:
               secretRef:
-                description: Secret in this namespace whose key token is the webhook secret. The path of the endpoint is derived from it.
+                description: Secret in this namespace with the webhook secret in the key token. The webhook path is derived from it.
                 properties:
                   name:
                     description: Name of the object, in this object's own namespace.
@@ -53,7 +53,7 @@ spec:
                 - name
                 type: object
               type:
-                description: How the host signs and shapes what it sends; generic-hmac is for a relay of your own.
+                description: The Git host's payload and signature format. Use generic-hmac for your own relay.
                 enum:
                 - github
                 - gitlab
@@ -65,10 +65,10 @@ spec:
             - type
             type: object
           status:
-            description: What is known about a GitReceiver.
+            description: Observed state of a GitReceiver.
             properties:
               conditions:
-                description: What holds and what does not.
+                description: Current conditions of the object.
                 items:
                   properties:
                     lastTransitionTime:
@@ -76,29 +76,29 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that the condition speaks about.
+                      description: The metadata.generation that the condition reflects.
                       format: int64
                       minimum: 0.0
                       type: integer
                     reason:
-                      description: Why, in one word for programs.
+                      description: Machine-readable reason for the status.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -115,14 +115,14 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastHandledReconcileAt:
-                description: The last value of the annotation reconcile.configbutler.ai/requestedAt that was acted on.
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               observedGeneration:
-                description: The generation of the spec that this status speaks about.
+                description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
               webhookPath:
-                description: Path of the endpoint below the receiver's address; empty while there is no token to derive it from.
+                description: URL path of the webhook. Empty while there is no token.
                 type: string
             type: object
         required:

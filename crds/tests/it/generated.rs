@@ -1,8 +1,8 @@
-//! The files in `crds/yaml` are what the types generate.
+//! The files in `crds/yaml` and `docs/reference` are what the types generate.
 
 use std::path::{Path, PathBuf};
 
-fn repository() -> PathBuf {
+pub(crate) fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
         .expect("the crate lies in the repository")
@@ -10,9 +10,9 @@ fn repository() -> PathBuf {
 }
 
 #[test]
-fn generated_yaml_is_current() {
+fn generated_files_are_current() {
     let update = std::env::var_os("UPDATE_GENERATED").is_some();
-    for (path, content) in crds::files() {
+    for (path, content) in [crds::files(), crds::reference_pages::files()].concat() {
         let file = repository().join(&path);
         if update {
             std::fs::write(&file, &content).expect("the file is writable");

@@ -98,6 +98,7 @@ pub(crate) fn check() -> Result<bool> {
 fn generated() -> Result<Vec<Generated>> {
     let mut files: Vec<Generated> = crds::files()
         .into_iter()
+        .chain(crds::reference_pages::files())
         .map(|(path, content)| Generated { path, content })
         .collect();
     let charted = |file: &&Generated| {
