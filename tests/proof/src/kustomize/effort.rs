@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use crate::rng::Rng;
 
 /// How many folders each property is tried with in the ordinary run.
-const CASES: usize = 300;
+const CASES: usize = 100;
 /// Decides the folders of the ordinary run.
 const SEED: u64 = 20_261_130;
 

@@ -55,7 +55,7 @@ impl Effort {
         };
         Ok(Self {
             seed: number("ROWS_SEED", 1)?,
-            cases: usize::try_from(number("ROWS_CASES", 200)?)?,
+            cases: usize::try_from(number("ROWS_CASES", 60)?)?,
         })
     }
 }

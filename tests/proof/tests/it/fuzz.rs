@@ -18,7 +18,7 @@ use proof::fuzz::driver::try_one;
 use proof::fuzz::{TARGETS, Target, drive};
 use proof::rng::Rng;
 
-const SECONDS: u64 = 30;
+const SECONDS: u64 = 3;
 const SEED: u64 = 1;
 
 fn target(name: &str) -> Target {

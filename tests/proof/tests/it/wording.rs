@@ -11,7 +11,7 @@ use proof::wording::{commit, source};
 
 const SEED: u64 = 20_261_130;
 /// How many templates are asked about; `WORDING_CASES` asks for more.
-const CASES: usize = 20_000;
+const CASES: usize = 4_000;
 
 fn number<T: std::str::FromStr>(variable: &str, otherwise: T) -> T {
     std::env::var(variable)

@@ -80,7 +80,7 @@ pub(super) static ALL: &[Suite] = &[
         Tests("e2e", "suite_views::", &[]),
     ] },
     Suite { name: "differential", about: "every generated case through both the branch writer and `plan`", steps: &[
-        Tests("operator", "twins::", &[("TWIN_STEP", "1")]),
+        Tests("operator", "twins::", &[("TWIN_STEP", "1"), ("ROWS_CASES", "200")]),
     ] },
     Suite { name: "properties", about: "10,000 cases of each property test", steps: &[
         UnitTests(MANY_CASES),
@@ -99,6 +99,7 @@ pub(super) static ALL: &[Suite] = &[
     ] },
     Suite { name: "fuzz", about: "ten minutes for each fuzz target", steps: &[
         Tests("proof", "fuzz::", &[("FUZZ_SECONDS", "600"), ("FUZZ_SEED", NEW_SEED)]),
+        Tests("proof", "wording::", &[("WORDING_CASES", "20000")]),
     ] },
     Suite { name: "licences", about: "licences, banned crates and sources, with cargo-deny", steps: &[
         Call(check_licences),
