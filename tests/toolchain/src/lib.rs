@@ -56,11 +56,13 @@ pub enum Tool {
     KustomizeOracle55,
     /// The judge of what a template of a commit message prints, which asks Go's own library.
     TemplateOracle,
+    /// A client-go informer that prints its cache.
+    Informer,
 }
 
 impl Tool {
     /// Every tool, in an order that brings a control plane up first.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Etcd,
         Self::KubeApiserver,
         Self::Kubectl,
@@ -73,6 +75,7 @@ impl Tool {
         Self::KustomizeOracle,
         Self::KustomizeOracle55,
         Self::TemplateOracle,
+        Self::Informer,
     ];
 
     /// Returns the name of the program's file.
@@ -90,6 +93,7 @@ impl Tool {
             Self::KustomizeOracle => "kustomize-oracle",
             Self::KustomizeOracle55 => "kustomize-oracle-5.5",
             Self::TemplateOracle => "template-oracle",
+            Self::Informer => "informer",
         }
     }
 }

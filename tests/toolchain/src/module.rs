@@ -64,6 +64,10 @@ fn source(tool: Tool) -> Source {
         Tool::KustomizeOracle => ours(KUSTOMIZE_ORACLE, "go.mod", KUSTOMIZE_ORACLE_CODE),
         Tool::KustomizeOracle55 => ours(KUSTOMIZE_ORACLE, "5.5.mod", KUSTOMIZE_ORACLE_CODE),
         Tool::TemplateOracle => ours("oracle/template", "go.mod", &["main.go"]),
+        Tool::Informer => Source {
+            code: &["informer/main.go"],
+            ..pinned(KUBERNETES, "./informer")
+        },
     }
 }
 

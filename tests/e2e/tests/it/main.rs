@@ -27,6 +27,7 @@ mod fleet;
 mod gitea;
 mod guides;
 mod hosts;
+mod informer;
 mod journal;
 mod kills;
 mod kustomize;

@@ -12,6 +12,7 @@ mod preflight;
 mod save;
 mod story;
 mod terminal;
+mod views;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -211,6 +212,9 @@ fn play<C: Cluster>(
         &format!("{} after its start", seconds(started.elapsed())),
     );
 
+    if views {
+        views::show(stage, interrupt)?;
+    }
     let told = story::tell(stage, &editors, interrupt)?;
     story::show_status(stage, views, interrupt)?;
     if !checks::is_attributed(stage) {

@@ -44,6 +44,8 @@ fn it_checks_itself_and_leaves_nothing() {
         "Author: alice",
         "Author: bob",
         "kubectl get branchstatuses",
+        "kubectl get placementpreviews",
+        "kubectl get refusal",
         "ended with 0",
     ];
     for line in shown {

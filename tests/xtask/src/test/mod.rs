@@ -140,7 +140,7 @@ fn checks(binaries: &[TestBinary], report: &mut Report) {
 
 /// Runs gofmt and `go vet` on the Go programs that are our own.
 fn go_checks() -> Result<()> {
-    let directory = root().join("tests/oracle");
+    let directory = root().join("tests");
     let unformatted = Command::new("gofmt").arg("-l").arg(&directory).output();
     let unformatted = unformatted.context("cannot run gofmt")?;
     anyhow::ensure!(
@@ -148,7 +148,12 @@ fn go_checks() -> Result<()> {
         "run gofmt -w on {}",
         String::from_utf8_lossy(&unformatted.stdout)
     );
-    for module in [".", "kustomize", "template"] {
+    for module in [
+        "oracle",
+        "oracle/kustomize",
+        "oracle/template",
+        "controlplane/kubernetes/informer",
+    ] {
         // The same flags as for the build, so that its cache is used.
         succeeds(
             Command::new("go")
