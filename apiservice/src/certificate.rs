@@ -1,4 +1,4 @@
-//! Judges and makes the serving certificate and its authority. Time is an argument; nothing is stored.
+//! Validates and issues the serving certificate and its CA. Pure: the time is an argument.
 
 use std::time::Duration;
 
@@ -19,16 +19,16 @@ use crate::names::ServiceName;
 const AUTHORITY_LIFE: Duration = Duration::from_secs(3650 * 86_400);
 /// How long a serving certificate is valid: ninety days.
 const LEAF_LIFE: Duration = Duration::from_secs(90 * 86_400);
-/// Certificates are valid from a little before they are made, for clocks that are behind.
+/// Certificates are backdated to tolerate clock skew.
 const BACKDATE: Duration = Duration::from_secs(3600);
 
-/// The DNS names that the certificate must hold.
+/// The DNS names that the certificate must cover.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServingNames(Vec<String>);
 
 impl ServingNames {
-    /// Returns the names under which the Service is reached. The aggregation layer verifies
-    /// `SERVICE.NAMESPACE.svc`; the others are for people and probes.
+    /// Returns the DNS names of the Service. The aggregation layer verifies `SERVICE.NAMESPACE.svc`; the others are
+    /// for direct clients.
     pub fn of(service: &ServiceName, cluster_domain: &str) -> Self {
         let (name, namespace) = (&service.name, &service.namespace);
         Self(vec![
@@ -40,7 +40,6 @@ impl ServingNames {
         ])
     }
 
-    /// Returns the names.
     pub fn as_slice(&self) -> &[String] {
         &self.0
     }
@@ -49,7 +48,7 @@ impl ServingNames {
 /// A serving certificate with everything needed to renew it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Material {
-    /// The authorities that clients should believe, PEM; the one that signs comes first.
+    /// The CA bundle, PEM. The signing CA comes first.
     pub authorities: String,
     /// The key of the signing authority, PEM.
     pub authority_key: Secret<String>,
@@ -59,10 +58,10 @@ pub struct Material {
     pub key: Secret<String>,
 }
 
-/// What has to be made.
+/// The certificates that must be issued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Renewal {
-    /// Nothing: what is stored serves on.
+    /// The stored certificate is still good.
     None,
     /// A new serving certificate under the stored authority.
     Leaf(Reason),
@@ -70,22 +69,22 @@ pub enum Renewal {
     Authority(Reason),
 }
 
-/// Why something has to be made.
+/// The reason for a renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
-    /// There was none.
+    /// No certificate is stored.
     Missing,
-    /// It cannot be read, or its key does not belong to it.
+    /// The certificate cannot be parsed, or its key does not match.
     Unusable,
-    /// Two thirds of its life are over.
+    /// Two thirds of its lifetime have passed.
     DueForRenewal,
-    /// It does not hold all names.
+    /// It does not cover all DNS names.
     OtherNames,
     /// The stored authority did not sign it.
     OtherAuthority,
 }
 
-/// A certificate could not be made.
+/// A certificate could not be issued.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot make the {what}")]
 pub struct IssueError {
@@ -94,7 +93,7 @@ pub struct IssueError {
     source: rcgen::Error,
 }
 
-/// Decides what has to be made.
+/// Decides which certificates must be issued.
 pub fn evaluate(stored: Option<&Material>, names: &ServingNames, now: Timestamp) -> Renewal {
     let Some(stored) = stored else {
         return Renewal::Authority(Reason::Missing);
@@ -159,8 +158,8 @@ fn check_against_authority(
     }
 }
 
-/// Makes an authority and a serving certificate under it. Authorities that were believed before stay
-/// in the bundle, so that whoever still meets the old certificate can verify it.
+/// Issues a CA and a serving certificate. Previous CAs stay in the bundle, so that the old certificate remains
+/// verifiable during the rotation.
 pub fn make_all(
     previous: Option<&Material>,
     names: &ServingNames,
@@ -180,7 +179,7 @@ pub fn make_all(
     make_leaf(authorities, authority_key, names, now)
 }
 
-/// Makes a serving certificate under the first of the authorities, whose key is given.
+/// Issues a serving certificate signed by the first CA in the bundle.
 pub fn make_leaf(
     authorities: String,
     authority_key: Secret<String>,
@@ -205,7 +204,7 @@ pub fn make_leaf(
     })
 }
 
-/// Returns when the first certificate of a PEM text ends to be valid.
+/// Returns the expiry of the first certificate in a PEM string.
 pub fn expiry(pem: &str) -> Option<Timestamp> {
     let der = first_certificate(pem)?;
     let (_, certificate) = X509Certificate::from_der(&der).ok()?;
@@ -275,7 +274,7 @@ fn key_belongs(certificate: &CertificateDer<'_>, key: &Secret<String>) -> bool {
         .is_ok_and(|(_, certificate)| certificate.public_key().raw == key.subject_public_key_info())
 }
 
-/// Tells whether two thirds of a certificate's life are over, or it is not valid yet or any more.
+/// Returns whether a certificate is outside its validity period or past two thirds of it.
 fn is_due(certificate: &CertificateDer<'_>, now: Timestamp) -> bool {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else {
         return true;

@@ -1,4 +1,4 @@
-//! Keeps the serving certificate: loads or makes it, renews it in time, publishes it.
+//! Loads or issues the serving certificate, renews it before it expires, and publishes it to the server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,40 +17,39 @@ use crate::certificate::{
 use crate::names::SecretName;
 use crate::stored::{read_material, read_provided, write_material};
 
-/// Between two looks at the Secret. A look needs only the right to get it, and the certificate that
-/// somebody replaced is served within this time.
+/// How often the Secret is read. Polling needs only the `get` permission.
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
-/// The pause after a failure while nothing was ever published: nothing can be served before.
+/// The retry delay until the first certificate is published. It is short because nothing can be served before.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
-/// Tries when another process writes the Secret at the same time.
+/// Attempts when another process writes the Secret concurrently.
 const CONFLICT_TRIES: usize = 5;
 
-/// What to serve with.
+/// The certificate and key to serve with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Serving {
     /// The chain, PEM.
     pub chain: String,
     /// Its key, PEM.
     pub key: Secret<String>,
-    /// The bundle for the registration, PEM; without it the cluster's own roots count.
+    /// The CA bundle for the APIService, PEM. If absent, the cluster's own roots are used.
     pub ca_bundle: Option<String>,
-    /// When the certificate ends to be valid.
+    /// The expiry of the certificate.
     pub expires: Option<Timestamp>,
 }
 
-/// Who keeps the certificate.
+/// The source of the serving certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TlsMode {
-    /// This process makes and renews it, for these names.
+    /// This process issues and renews it for these names.
     SelfManaged(ServingNames),
-    /// Somebody else does; it is only read.
+    /// It is managed externally and only read.
     FromSecret,
 }
 
-/// Reads what was last published.
+/// Receives the current certificate.
 pub type CertificateReader = watch::Receiver<Option<Arc<Serving>>>;
 
-/// Keeps the certificate in one Secret.
+/// Maintains the serving certificate in one Secret.
 pub struct CertificateKeeper {
     api: Api<SecretObject>,
     secret: SecretName,
@@ -64,34 +63,24 @@ pub enum KeepError {
     /// The Secret cannot be read.
     #[error("cannot read Secret {secret}; check that it exists and the role allows get on it")]
     Read {
-        /// The Secret.
         secret: SecretName,
-        /// What the cluster said.
         #[source]
         source: kube::Error,
     },
     /// The Secret cannot be written.
     #[error("cannot write Secret {secret}; check that the role allows update on it")]
     Write {
-        /// The Secret.
         secret: SecretName,
-        /// What the cluster said.
         #[source]
         source: kube::Error,
     },
-    /// Others wrote the Secret every time.
+    /// Every write conflicted with another writer.
     #[error("Secret {secret} was written by others each time, trying again later")]
-    Contended {
-        /// The Secret.
-        secret: SecretName,
-    },
-    /// The Secret of another keeper lacks a part.
+    Contended { secret: SecretName },
+    /// An externally managed Secret lacks the certificate or the key.
     #[error("Secret {secret} holds no tls.crt or no tls.key")]
-    Incomplete {
-        /// The Secret.
-        secret: SecretName,
-    },
-    /// A certificate could not be made.
+    Incomplete { secret: SecretName },
+    /// A certificate could not be issued.
     #[error(transparent)]
     Issue(#[from] IssueError),
 }
@@ -108,13 +97,13 @@ impl CertificateKeeper {
         }
     }
 
-    /// Returns a reader.
+    /// Subscribes to the published certificate.
     pub fn reader(&self) -> CertificateReader {
         self.publisher.subscribe()
     }
 
-    /// Keeps the certificate until cancelled. A failure is told and tried again; what was published
-    /// stays published.
+    /// Maintains the certificate until cancelled. Errors are logged and retried, and the last certificate stays in
+    /// use.
     pub async fn run(self, cancel: CancellationToken) {
         while !cancel.is_cancelled() {
             let pause = match self.poll().await {
@@ -191,7 +180,7 @@ impl CertificateKeeper {
             };
             match self.store(secret, &made).await {
                 Ok(()) => return Ok(made),
-                // Somebody else was faster; theirs is as good as ours.
+                // Another process wrote the Secret first; use its certificate.
                 Err(kube::Error::Api(status)) if status.code == 409 => {}
                 Err(source) => {
                     return Err(KeepError::Write {
@@ -223,8 +212,7 @@ impl CertificateKeeper {
     ) -> Result<(), kube::Error> {
         let params = PostParams::default();
         match existing {
-            // The version that was read goes along, so a write by somebody else in between is a
-            // conflict and never lost.
+            // The resource version turns a concurrent write into a conflict.
             Some(mut secret) => {
                 secret.data = Some(write_material(material, secret.data.take()));
                 self.api

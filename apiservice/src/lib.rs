@@ -1,13 +1,10 @@
-//! Makes the extension API reachable: the certificate it serves with, and its registration with the
-//! cluster's aggregation layer.
+//! The serving certificate of the extension API, and its registration with the aggregation layer.
 //!
-//! It knows neither what is served nor how; it publishes a certificate for whoever listens, and keeps
-//! one `APIService` object true. It deliberately never offers to skip verification, and never makes
-//! a certificate that nobody renews.
+//! The crate publishes a certificate for the listener and reconciles one `APIService`. It knows nothing about the
+//! resources served, and deliberately has no option to skip TLS verification.
 //!
-//! Reading order: [`names`]; [`certificate`] (judging and making certificates, no I/O) and [`stored`]
-//! (their form in a Secret), which [`keep_certificate`] puts to work; [`registration`] (the object and
-//! its judgement, no I/O), which [`keep_registration`] puts to work.
+//! [`certificate`] and [`registration`] make the decisions without I/O. [`keep_certificate`] and
+//! [`keep_registration`] run the loops. [`stored`] is the format of the Secret, and [`names`] has the object names.
 
 mod availability;
 pub mod certificate;

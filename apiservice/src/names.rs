@@ -5,9 +5,7 @@ use std::fmt;
 /// The group and version that are registered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiName {
-    /// The group.
     pub group: String,
-    /// The version.
     pub version: String,
 }
 
@@ -21,9 +19,7 @@ impl ApiName {
 /// The Service through which the cluster reaches the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServiceName {
-    /// The namespace.
     pub namespace: String,
-    /// The name.
     pub name: String,
     /// The port of the Service, not of the container.
     pub port: u16,
@@ -32,9 +28,7 @@ pub struct ServiceName {
 /// The Secret that holds the serving certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretName {
-    /// The namespace.
     pub namespace: String,
-    /// The name.
     pub name: String,
 }
 

@@ -1,4 +1,4 @@
-//! The `APIService` object: what it must say, and whether one that was seen says so. Pure.
+//! The desired `APIService`, and its comparison with the observed one. Pure.
 
 use k8s_openapi::ByteString;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
@@ -9,49 +9,47 @@ use serde_json::{Value, json};
 
 use crate::names::{ApiName, ServiceName};
 
-/// The priority of the group and of the version. Low, so that a short name that somebody else uses
-/// too stays theirs.
+/// The group and version priority. It is low so that our short names never shadow those of other APIs.
 const PRIORITY: i32 = 100;
 
-/// Who owns the `APIService` object.
+/// The owner of the `APIService`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RegistrationMode {
     /// This process creates it when it is ready and removes it when it stops.
     SelfManaged,
-    /// Somebody else renders it; this process only keeps the certificate bundle in it right.
+    /// The chart creates it; this process only updates its CA bundle.
     Chart,
 }
 
-/// What is registered, and where it is reached.
+/// The desired registration.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RegistrationPlan {
     /// The group and version.
     pub api: ApiName,
     /// The Service in front of the server.
     pub service: ServiceName,
-    /// Who owns the object.
     pub mode: RegistrationMode,
-    /// A cluster-scoped object whose removal takes the registration with it, so that an uninstall
-    /// leaves nothing behind even when this process is already gone.
+    /// A cluster-scoped owner, so that the registration is garbage-collected at uninstall even if this process is
+    /// gone.
     pub owner: Option<OwnerReference>,
 }
 
-/// What has to be sent to make the registration true.
+/// The request that brings the `APIService` to its desired state.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Repair {
-    /// Nothing.
+    /// It is up to date.
     None,
-    /// The whole object, applied.
+    /// Apply the whole object.
     Apply(Box<APIService>),
     /// A merge patch of an object that somebody else owns.
     Patch(Value),
-    /// Nothing can be sent: somebody else has to create the object first.
+    /// The object does not exist, and its owner has to create it.
     Wait,
 }
 
 impl RegistrationPlan {
-    /// Decides what has to be sent, given what was seen. The bundle is PEM; without one the cluster's
-    /// own roots count.
+    /// Compares the observed object with the plan. The CA bundle is PEM; without one the cluster's own roots are
+    /// used.
     pub fn evaluate(&self, seen: Option<&APIService>, ca_bundle: Option<&str>) -> Repair {
         let desired = self.desired(ca_bundle);
         match (self.mode, seen) {
@@ -68,7 +66,7 @@ impl RegistrationPlan {
         }
     }
 
-    /// Returns the object as it must be.
+    /// Returns the desired `APIService`.
     pub fn desired(&self, ca_bundle: Option<&str>) -> APIService {
         let mut object = APIService::default();
         object.metadata.name = Some(self.api.object_name());
@@ -79,7 +77,7 @@ impl RegistrationPlan {
             group_priority_minimum: PRIORITY,
             version_priority: PRIORITY,
             ca_bundle: ca_bundle.map(|bundle| ByteString(bundle.as_bytes().to_vec())),
-            // Said, not left out, so that nobody else's value survives beside our bundle.
+            // Set explicitly, to override a value from another field manager.
             insecure_skip_tls_verify: Some(false),
             service: Some(ServiceReference {
                 namespace: Some(self.service.namespace.clone()),

@@ -1,4 +1,4 @@
-//! The form of the serving certificate in a Secret.
+//! The layout of the serving certificate in a Secret.
 
 use std::collections::BTreeMap;
 
@@ -23,18 +23,18 @@ pub fn read_material(secret: &SecretObject) -> Option<Material> {
     })
 }
 
-/// A certificate that somebody else keeps.
+/// An externally managed certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Provided {
     /// The chain, PEM.
     pub chain: String,
     /// Its key, PEM.
     pub key: Secret<String>,
-    /// The authorities to verify it with, PEM; without them the cluster's own roots count.
+    /// The CA bundle, PEM. If absent, the cluster's own roots are used.
     pub authorities: Option<String>,
 }
 
-/// Reads a certificate that somebody else keeps; `None` if chain or key are missing.
+/// Reads an externally managed certificate; `None` if the chain or the key is missing.
 pub fn read_provided(secret: &SecretObject) -> Option<Provided> {
     Some(Provided {
         chain: text(secret, CHAIN)?,
@@ -43,7 +43,7 @@ pub fn read_provided(secret: &SecretObject) -> Option<Provided> {
     })
 }
 
-/// Returns the data of a Secret that holds the material, and whatever else it held.
+/// Returns the Secret's data with the certificates written to it. Other keys are kept.
 pub fn write_material(
     material: &Material,
     existing: Option<BTreeMap<String, ByteString>>,

@@ -1,11 +1,11 @@
-//! Prints values as Go's `fmt` does, or refuses to.
+//! The supported subset of Go's `fmt`. Anything else is an error.
 
 use super::value::Value;
 
-/// The widest field that a verb may ask for.
+/// The maximum width of a format verb.
 const WIDEST: usize = 1000;
 
-/// Prints a value as it appears in a message.
+/// Formats a value as `{{ . }}` does.
 pub(super) fn plain(value: &Value) -> Result<String, String> {
     match value {
         Value::Text(text) => Ok(text.to_string()),
@@ -29,7 +29,7 @@ pub(super) fn plain(value: &Value) -> Result<String, String> {
     }
 }
 
-/// Prints values one after the other, with space only between two that are no texts.
+/// Go's `print`: adds a space between two operands only if neither is a string.
 pub(super) fn spaced(values: &[Value]) -> Result<String, String> {
     let mut text = String::new();
     let mut before_is_text = true;
@@ -44,13 +44,13 @@ pub(super) fn spaced(values: &[Value]) -> Result<String, String> {
     Ok(text)
 }
 
-/// Prints values with space between them and a newline behind.
+/// Go's `println`.
 pub(super) fn line(values: &[Value]) -> Result<String, String> {
     let texts: Result<Vec<_>, _> = values.iter().map(plain).collect();
     Ok(texts?.join(" ") + "\n")
 }
 
-/// Prints values by a template of verbs.
+/// Go's `printf`.
 pub(super) fn formatted(template: &str, values: &[Value]) -> Result<String, String> {
     let mut output = String::new();
     let mut values = values.iter();
@@ -88,7 +88,7 @@ struct Verb {
 }
 
 impl Verb {
-    /// Reads what follows the percent sign, and returns what is behind it.
+    /// Parses the verb after a percent sign, and returns the rest of the format string.
     fn read(text: &str) -> Result<(Self, &str), String> {
         let mut verb = Self {
             letter: ' ',
@@ -197,7 +197,7 @@ impl Verb {
         Ok(self.padded(&cut))
     }
 
-    /// Fills up to the width, counted in characters as Go does.
+    /// Pads to the width, counted in characters as Go does.
     fn padded(&self, text: &str) -> String {
         let fill = " ".repeat(self.width.saturating_sub(text.chars().count()));
         if self.left {
@@ -212,7 +212,7 @@ fn is_printed(value: &Value) -> bool {
     matches!(value, Value::Text(_) | Value::Object(_))
 }
 
-/// Reads a number of a verb, if there is one.
+/// Parses an optional width or precision.
 fn number(text: &str) -> Result<(Option<usize>, &str), String> {
     let end = text
         .find(|c: char| !c.is_ascii_digit())
@@ -227,8 +227,7 @@ fn number(text: &str) -> Result<(Option<usize>, &str), String> {
     }
 }
 
-/// Puts a text in quotes. Which characters beyond ASCII are printed as they are differs between versions of Go, so
-/// none is taken.
+/// Go's `%q`. Non-ASCII characters are rejected, because their escaping differs between Go versions.
 fn quoted(text: &str) -> Result<String, String> {
     let mut quoted = String::from("\"");
     for c in text.chars() {

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use super::format;
 use super::value::Value;
 
-/// A function.
+/// A built-in template function.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Function {
     And,
@@ -48,7 +48,7 @@ impl Function {
         ALL.into_iter().find(|function| function.name() == name)
     }
 
-    /// Lists all of them for a message.
+    /// Lists the function names for an error message.
     pub(super) fn names() -> String {
         ALL.map(Self::name).join(", ")
     }
@@ -74,7 +74,7 @@ impl Function {
     }
 }
 
-/// Calls a function with all of its arguments. The error says what is wrong with them.
+/// Calls the function. The error describes what is wrong with the arguments.
 pub(super) fn call(function: Function, arguments: &[Value]) -> Result<Value, String> {
     let wants = |what: &str| Err(format!("{} takes {what}", function.name()));
     match (function, arguments) {
@@ -109,7 +109,7 @@ pub(super) fn call(function: Function, arguments: &[Value]) -> Result<Value, Str
     }
 }
 
-/// Compares until one is equal, as Go does: what stands behind is not looked at.
+/// Stops at the first equal argument, as Go does.
 fn equals_any(first: &Value, others: &[Value]) -> Result<Value, String> {
     for other in others {
         if same(first, other)? {

@@ -1,11 +1,10 @@
-//! Takes a template apart into tokens, by the rules of Go's own scanner.
+//! The lexer, which follows the rules of Go's `text/template`.
 
 use super::OffsetError;
 
-/// One piece of a template.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Token {
-    /// Text between actions, trimmed as its neighbours ask.
+    /// Text between actions, with trim markers applied.
     Text(String),
     /// `{{`
     Open,
@@ -19,11 +18,11 @@ pub(super) enum Token {
     Field(String),
     /// `$name`, without the sign; `$` alone is the empty name.
     Variable(String),
-    /// A keyword, a function or a truth value.
+    /// A keyword, function name or boolean.
     Word(String),
-    /// A quoted text, unquoted.
+    /// A string literal, unquoted.
     Quoted(String),
-    /// A whole number.
+    /// An integer literal.
     Integer(i64),
     /// `|`
     Pipe,
@@ -39,10 +38,10 @@ pub(super) enum Token {
     RightParen,
 }
 
-/// A token and the byte that it starts at.
+/// A token and its byte offset.
 pub(super) type Placed = (Token, usize);
 
-/// Takes the whole source apart.
+/// Splits the source into tokens.
 pub(super) fn tokens(source: &str) -> Result<Vec<Placed>, OffsetError> {
     let mut lexer = Lexer {
         source,
@@ -59,7 +58,7 @@ struct Lexer<'a> {
     tokens: Vec<Placed>,
 }
 
-/// What ends an action, and whether it trims the text behind.
+/// The closing delimiter of an action, and whether it has a trim marker.
 struct End {
     length: usize,
     trims: bool,
@@ -111,7 +110,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Takes one action, from its braces to its braces, and says whether it trims the text behind.
+    /// Scans one action including its braces, and returns whether it trims the following text.
     fn action(&mut self, trims_before: bool) -> Result<bool, OffsetError> {
         let from = self.at;
         self.at += if trims_before { 4 } else { 2 };
@@ -153,7 +152,7 @@ impl<'a> Lexer<'a> {
         Ok(end.trims)
     }
 
-    /// Returns what ends the action here, if anything does.
+    /// Returns the closing delimiter at this position, if there is one.
     fn end(&self) -> Option<End> {
         let rest = self.rest();
         if rest.starts_with("}}") {
@@ -225,7 +224,7 @@ impl<'a> Lexer<'a> {
         Ok(())
     }
 
-    /// Returns how much space there is; the last one may belong to the end of the action.
+    /// Returns the length of the whitespace. Its last character may belong to a trim marker.
     fn space(&self) -> usize {
         let rest = self.rest();
         let length = rest.len() - rest.trim_start_matches(is_space).len();
@@ -341,7 +340,7 @@ impl<'a> Lexer<'a> {
     }
 }
 
-/// Says whether what follows the braces trims the text before them.
+/// Returns whether a trim marker follows the opening braces.
 fn marks_left(rest: &str) -> bool {
     rest.strip_prefix('-')
         .is_some_and(|rest| rest.starts_with(is_space))

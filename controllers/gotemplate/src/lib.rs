@@ -1,12 +1,12 @@
-//! The part of Go's `text/template` that commit messages may use: the same text as Go, or no text at all.
+//! The subset of Go's `text/template` used for commit messages. A template gives the same output as in Go, or an
+//! error.
 //!
-//! What is taken: fields, methods with an argument, variables, pipelines, parentheses, `if`, `with` and `range` with
-//! `else`, comments, trim markers, texts and whole numbers, and the functions of [`functions`]. Everything else is
-//! refused by name when the template is read. A template never reads or changes anything outside the value that it
-//! is given, and ends: its steps and its output are bounded.
+//! Supported: fields, methods with one argument, variables, pipelines, parentheses, `if`, `with` and `range` with
+//! `else`, comments, trim markers, strings, integers and the [`functions`]. Anything else is rejected when the
+//! template is parsed. Templates have no side effects, and their steps and output are bounded.
 //!
-//! Reading order: [`lex`] takes the text apart, [`tree`] is what [`parse`] makes of it, [`value`] is what a template
-//! can see, [`run`] executes, [`functions`] and [`mod@format`] are what it can call.
+//! [`lex`] and [`parse`] turn the source into a [`tree`], and [`run`] executes it on a [`value`]. [`mod@format`]
+//! implements the print functions.
 
 mod format;
 mod functions;
@@ -23,14 +23,14 @@ pub use value::{Object, Value};
 /// The longest template, in bytes.
 const LONGEST: usize = 64 * 1024;
 
-/// A template that was read.
+/// A parsed template.
 #[derive(Clone)]
 pub struct Template {
     source: String,
     nodes: Vec<tree::Node>,
 }
 
-/// What is wrong with a template, or with what it was given, and where.
+/// A parse or execution error, with its position.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}, column {column}: {problem}")]
 pub struct TemplateError {
@@ -38,11 +38,11 @@ pub struct TemplateError {
     pub line: usize,
     /// The column in characters, from 1.
     pub column: usize,
-    /// What is wrong.
+    /// The error message.
     pub problem: String,
 }
 
-/// What is wrong at a byte of the source.
+/// An error at a byte offset of the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct OffsetError {
     at: usize,
@@ -55,7 +55,7 @@ impl OffsetError {
         Self { at, problem }
     }
 
-    /// Says where in the source it is.
+    /// Converts the offset to a line and column.
     fn within(self, source: &str) -> TemplateError {
         let before = source.get(..self.at).unwrap_or(source);
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
@@ -68,10 +68,10 @@ impl OffsetError {
 }
 
 impl Template {
-    /// Reads a template.
+    /// Parses a template.
     ///
     /// # Errors
-    /// Names the first construct that is wrong or not supported, and where it is.
+    /// Returns the first invalid or unsupported construct.
     pub fn read(source: &str) -> Result<Self, TemplateError> {
         if source.len() > LONGEST {
             let problem = format!("the template is longer than {LONGEST} bytes");
@@ -84,7 +84,7 @@ impl Template {
         })
     }
 
-    /// Returns the text that was read.
+    /// Returns the source of the template.
     pub fn source(&self) -> &str {
         &self.source
     }
@@ -92,7 +92,7 @@ impl Template {
     /// Executes the template on a value.
     ///
     /// # Errors
-    /// Says what the template does that the value does not allow, and where.
+    /// Fails if the template does not fit the value, such as on an unknown field, or exceeds a limit.
     pub fn run(&self, root: Value) -> Result<String, TemplateError> {
         run::run(&self.nodes, root).map_err(|fault| fault.within(&self.source))
     }

@@ -1,5 +1,4 @@
-//! Makes a tree of tokens. Variables are resolved by where they stand, so a template that was read uses none that
-//! does not exist.
+//! The parser. It checks variable scopes, so a parsed template has no undefined variables.
 
 use super::OffsetError;
 use super::functions::Function;
@@ -9,14 +8,14 @@ use super::tree::{Branch, Command, Control, Node, Operand, Pipeline, Target};
 /// How deep controls and parentheses may be nested.
 const DEEPEST: usize = 50;
 
-/// Makes the tree.
+/// Parses tokens into nodes.
 pub(super) fn parse(tokens: Vec<Placed>) -> Result<Vec<Node>, OffsetError> {
     let end = tokens.last().map_or(0, |(_, at)| *at);
     let mut parser = Parser {
         tokens,
         position: 0,
         end,
-        // `$` is what the template is given.
+        // `$` is the template's input.
         variables: vec![String::new()],
         depth: 0,
     };
@@ -31,20 +30,20 @@ pub(super) fn parse(tokens: Vec<Placed>) -> Result<Vec<Node>, OffsetError> {
 struct Parser {
     tokens: Vec<Placed>,
     position: usize,
-    /// The byte that the last token starts at.
+    /// The byte offset of the last token.
     end: usize,
     variables: Vec<String>,
     depth: usize,
 }
 
-/// What a list of nodes ended with.
+/// The terminator of a list of nodes.
 enum Stop {
     Source,
     End(usize),
     Else(usize),
 }
 
-/// Where a pipeline stands.
+/// The construct that contains a pipeline.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PipelineContext {
     Action,
@@ -64,7 +63,7 @@ impl Parser {
         self.tokens.get(self.position).map(|(token, _)| token)
     }
 
-    /// Returns where the next token is.
+    /// Returns the offset of the next token.
     fn here(&self) -> usize {
         self.tokens
             .get(self.position)
@@ -103,7 +102,7 @@ impl Parser {
         result
     }
 
-    /// Takes nodes up to an `end`, an `else` or the end of the source. What they declare ends with them.
+    /// Parses nodes up to `end`, `else` or the end of the source. Their variables go out of scope there.
     fn nodes(&mut self) -> Result<(Vec<Node>, Stop), OffsetError> {
         let known = self.variables.len();
         let mut nodes = Vec::new();
@@ -157,7 +156,7 @@ impl Parser {
         Ok(())
     }
 
-    /// Takes a control behind its keyword, with everything up to its `end`.
+    /// Parses a control structure from after its keyword to its `end`.
     fn control(&mut self, control: Control, at: usize) -> Result<Node, OffsetError> {
         let known = self.variables.len();
         let place = match control {
@@ -180,7 +179,7 @@ impl Parser {
         Ok(Node::Control(control, Box::new(branch)))
     }
 
-    /// Takes what follows `else`, up to the `end` of the control.
+    /// Parses an `else` branch up to `end`.
     fn otherwise(&mut self, control: Control, at: usize) -> Result<Vec<Node>, OffsetError> {
         self.skip_space();
         let again = match (control, self.peek()) {
@@ -201,7 +200,7 @@ impl Parser {
         }
     }
 
-    /// Takes a pipeline with the token that ends it. What it declares is known from then on.
+    /// Parses a pipeline and its terminator, and brings its variables into scope.
     fn pipeline(&mut self, place: PipelineContext) -> Result<Pipeline, OffsetError> {
         self.skip_space();
         let at = self.here();
@@ -221,7 +220,7 @@ impl Parser {
         })
     }
 
-    /// Takes the variables that a pipeline sets, if it sets any.
+    /// Parses the declaration or assignment at the start of a pipeline, if any.
     fn target(&mut self, place: PipelineContext) -> Result<Target, OffsetError> {
         let start = self.position;
         let Some(Token::Variable(_)) = self.peek() else {
@@ -239,7 +238,7 @@ impl Parser {
             Some(Token::Declare) => Target::Declare(names),
             Some(Token::Assign) => Target::Assign(names.remove(0)),
             _ => {
-                // It is only used.
+                // The variable is an operand, not a target.
                 self.position = start;
                 return Ok(Target::Value);
             }
@@ -256,7 +255,7 @@ impl Parser {
         Ok(sets)
     }
 
-    /// Takes the second variable of a range, with the comma before it.
+    /// Parses the comma and second variable of a `range`.
     fn second(&mut self, place: PipelineContext) -> Result<String, OffsetError> {
         let (_, comma) = self.next()?;
         self.skip_space();
@@ -270,7 +269,7 @@ impl Parser {
         }
     }
 
-    /// Takes commands with the token that ends the pipeline.
+    /// Parses commands up to and including the pipeline's terminator.
     fn commands(&mut self, place: PipelineContext) -> Result<Vec<Command>, OffsetError> {
         let mut commands: Vec<Command> = Vec::new();
         loop {
@@ -300,7 +299,7 @@ impl Parser {
         }
     }
 
-    /// Takes the operands of one command with the token behind them, and says whether that ends the pipeline.
+    /// Parses one command and its terminator, and returns whether the pipeline ends.
     fn command(
         &mut self,
         place: PipelineContext,
@@ -324,7 +323,7 @@ impl Parser {
         }
     }
 
-    /// Operands are set apart by space.
+    /// Operands must be separated by whitespace.
     fn separated(&self) -> Result<(), OffsetError> {
         let at = self.here();
         match self.peek() {

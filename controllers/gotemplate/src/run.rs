@@ -6,11 +6,11 @@ use super::functions::{self, Function};
 use super::tree::{Branch, Command, Control, Node, Operand, Pipeline, Target};
 use super::value::Value;
 
-/// How many pieces one run may execute.
+/// The maximum number of nodes executed in one run.
 const MOST_STEPS: usize = 1_000_000;
 /// How many bytes one run may print.
 const MOST_OUTPUT: usize = 64 << 10;
-/// How many bytes of text one run may give to functions; a text that is made of others is as long as they are.
+/// The maximum total size of the strings passed to functions in one run, which bounds memory use.
 const MOST_TEXT: usize = 16 << 20;
 
 /// Executes nodes and returns what they print.
@@ -27,7 +27,7 @@ pub(super) fn run(nodes: &[Node], root: Value) -> Result<String, OffsetError> {
 
 struct Run<'a> {
     output: String,
-    /// The newest last; one of the same name hides an older one.
+    /// Innermost last; a variable shadows earlier ones of the same name.
     variables: Vec<(&'a str, Value)>,
     steps: usize,
     /// The bytes of text that functions were given.
@@ -57,7 +57,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Counts what a function is given, before it makes a text of it.
+    /// Charges a function argument against the size limit.
     fn give(&mut self, values: &[Value], at: usize) -> Result<(), OffsetError> {
         for value in values {
             self.text = self.text.saturating_add(value.text_bytes());
@@ -201,7 +201,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Returns the value of an operand that is given nothing.
+    /// Evaluates an operand without arguments.
     fn operand(
         &mut self,
         operand: &'a Operand,
@@ -235,7 +235,7 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// Follows names from a value. The last one is given the arguments.
+    /// Evaluates a chain of fields. The arguments go to the last one.
     fn path(
         &mut self,
         root: Value,
@@ -287,7 +287,7 @@ impl<'a> Run<'a> {
             return functions::call(function, &values)
                 .map_err(|problem| OffsetError::new(at, problem));
         }
-        // These two look at no more arguments than they need.
+        // `and` and `or` short-circuit.
         let mut result = None;
         for (operand, at) in arguments {
             let value = self.operand(operand, *at, dot)?;
@@ -301,7 +301,7 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Takes a field of a value, or calls its method.
+/// Reads a field or calls a method.
 fn field(value: &Value, name: &str, arguments: &[Value]) -> Result<Value, String> {
     match value {
         Value::Object(object) if object.has_method(name) => match arguments {

@@ -1,30 +1,26 @@
-//! What a template consists of.
+//! The syntax tree of a template.
 
 use super::functions::Function;
 
-/// One piece that is executed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Node {
-    /// Text that is printed as it stands.
+    /// Literal text.
     Text(String),
     /// A pipeline whose value is printed, or kept in a variable.
     Action(Pipeline),
-    /// A pipeline that decides what is executed.
+    /// An `if`, `with` or `range`.
     Control(Control, Box<Branch>),
 }
 
-/// What a pipeline decides.
+/// The keyword of a control structure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Control {
-    /// Whether.
     If,
-    /// Whether, and on what.
     With,
-    /// How often, and on what.
     Range,
 }
 
-/// The two ways that a control can go.
+/// A control structure with its body and `else` branch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Branch {
     pub(super) pipeline: Pipeline,
@@ -32,7 +28,7 @@ pub(super) struct Branch {
     pub(super) otherwise: Vec<Node>,
 }
 
-/// Commands, each of which is given the value of the one before.
+/// Commands, each of which receives the result of the previous one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Pipeline {
     pub(super) at: usize,
@@ -40,14 +36,14 @@ pub(super) struct Pipeline {
     pub(super) commands: Vec<Command>,
 }
 
-/// Where the value of a pipeline goes.
+/// The destination of a pipeline's value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Target {
-    /// It is printed or decides.
+    /// Printed, or used as the condition.
     Value,
-    /// It is kept in new variables; two of them in a `range`.
+    /// Stored in new variables; a `range` may declare two.
     Declare(Vec<String>),
-    /// It is kept in a variable that exists.
+    /// Assigned to an existing variable.
     Assign(String),
 }
 
@@ -59,7 +55,7 @@ pub(super) struct Command {
     pub(super) arguments: Vec<(Operand, usize)>,
 }
 
-/// Something that has a value.
+/// An operand of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Operand {
     /// `.`
@@ -70,9 +66,9 @@ pub(super) enum Operand {
     Variable(String, Vec<String>),
     /// The name of a function.
     Function(Function),
-    /// A text.
+    /// A string literal.
     Text(String),
-    /// A number.
+    /// An integer literal.
     Integer(i64),
     /// `true` or `false`
     Truth(bool),

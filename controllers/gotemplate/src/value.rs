@@ -1,4 +1,4 @@
-//! What a template can see: texts, numbers, lists, maps and the objects of a context.
+//! The data model of templates: strings, integers, booleans, lists, maps and objects.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,26 +7,24 @@ use std::sync::Arc;
 /// A value. Cloning is cheap.
 #[derive(Debug, Clone)]
 pub enum Value {
-    /// A text.
+    /// A string.
     Text(Arc<str>),
-    /// A whole number.
     Integer(i64),
-    /// A truth value.
+    /// A boolean.
     Truth(bool),
     /// Values of one type.
     List(Arc<[Value]>),
     /// Values of one type by name.
     Map {
-        /// The entries.
         entries: Arc<BTreeMap<String, Value>>,
-        /// What `index` returns for a name that is not there.
+        /// The value that `index` returns for a missing key.
         missing: Box<Value>,
     },
-    /// Something with fields and methods.
+    /// A value with fields and methods.
     Object(Arc<dyn Object>),
 }
 
-/// Something with fields and methods.
+/// A value with fields and methods, implemented by the caller.
 pub trait Object: fmt::Debug + Send + Sync {
     /// Names the kind for messages, such as `a resource`.
     fn kind(&self) -> &'static str;
@@ -34,23 +32,23 @@ pub trait Object: fmt::Debug + Send + Sync {
     /// Returns a field; `None` when there is no such field.
     fn field(&self, name: &str) -> Option<Value>;
 
-    /// Calls a method with its one text; `None` when there is no such method.
+    /// Calls a method with one string argument; `None` if there is no such method.
     fn call(&self, method: &str, argument: &str) -> Option<Value>;
 
-    /// Says whether there is such a method.
+    /// Returns whether the method exists.
     fn has_method(&self, name: &str) -> bool;
 
-    /// Returns how it is printed; `None` when it is not meant to be.
+    /// Returns the printed form; `None` if the object is not printable.
     fn printed(&self) -> Option<String>;
 }
 
 impl Value {
-    /// Wraps a text.
+    /// Wraps a string.
     pub fn text(text: impl AsRef<str>) -> Self {
         Self::Text(text.as_ref().into())
     }
 
-    /// Wraps a map of texts.
+    /// Wraps a map of strings.
     pub fn texts(entries: BTreeMap<String, String>) -> Self {
         let entries = entries
             .into_iter()
@@ -72,7 +70,7 @@ impl Value {
         }
     }
 
-    /// Says whether it counts as true: what is not empty and not zero.
+    /// Returns Go's truth value: false for empty and zero values.
     pub(super) fn is_true(&self) -> bool {
         match self {
             Self::Text(text) => !text.is_empty(),
@@ -84,7 +82,7 @@ impl Value {
         }
     }
 
-    /// Returns how many bytes of text it holds.
+    /// Returns the total size of the strings in the value.
     pub(super) fn text_bytes(&self) -> usize {
         match self {
             Self::Text(text) => text.len(),
@@ -97,7 +95,7 @@ impl Value {
         }
     }
 
-    /// Returns how many values it holds.
+    /// Returns the number of entries in the value.
     pub(super) fn entries(&self) -> usize {
         match self {
             Self::List(items) => items.len(),

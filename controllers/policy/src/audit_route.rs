@@ -1,4 +1,4 @@
-//! The audit route of a KubeProvider: its default, and which namespace holds a route.
+//! The audit route of a KubeProvider: its default value and its owning namespace.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,7 +12,7 @@ const LONGEST: usize = 253;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AuditRoute(String);
 
-/// A default route that no URL segment could hold (D15).
+/// A default route that is too long for a URL segment.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the default audit route {namespace}.{name} has {length} characters and at most 253 are served; set \
@@ -23,15 +23,15 @@ pub struct RouteTooLong {
     pub namespace: String,
     /// The provider's name.
     pub name: String,
-    /// How long its default would be.
+    /// The length of the default route.
     pub length: usize,
 }
 
 impl AuditRoute {
-    /// Returns the route that a provider joins: the one it names, or `<namespace>.<name>`.
+    /// Returns the provider's explicit route, or `<namespace>.<name>`.
     ///
     /// # Errors
-    /// Returns a default that is too long to be served.
+    /// Fails if the default route is too long.
     pub fn of(provider: &KubeProviderKey, named: Option<&str>) -> Result<Self, RouteTooLong> {
         if let Some(named) = named.filter(|named| !named.is_empty()) {
             return Ok(Self(named.to_owned()));
@@ -47,15 +47,15 @@ impl AuditRoute {
         Ok(Self(route))
     }
 
-    /// Returns the route as the URL holds it.
+    /// Returns the route as it appears in the URL.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Returns the namespace that holds the route, given all providers that carry it.
+    /// Returns the namespace that owns the route, given all providers that use it.
     ///
-    /// The namespace that the route starts with comes first, so a default route is always its own
-    /// provider's; otherwise the oldest carrier's namespace.
+    /// The namespace that the route starts with wins, so a provider always owns its default route. Otherwise the
+    /// oldest provider's namespace wins.
     pub fn holder<'a>(
         &self,
         carriers: impl IntoIterator<Item = &'a RouteCarrier>,
@@ -75,12 +75,11 @@ impl fmt::Display for AuditRoute {
     }
 }
 
-/// A provider that carries a route.
+/// A provider that uses a route.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RouteCarrier {
-    /// Which provider.
     pub provider: KubeProviderKey,
-    /// Its incarnation, which decides between two of the same age.
+    /// Breaks ties between providers of the same age.
     pub uid: Uid,
     /// When it was created.
     pub created_at: Millis,

@@ -1,8 +1,8 @@
-//! Who writes a repository branch: one GitBranch, the oldest that a grant admits.
+//! Assigns each repository branch to one GitBranch: the oldest that a grant admits.
 //!
-//! The registry lives in memory and is decided again after a restart. It never hands a branch over in one
-//! step: whoever holds it gives it up first (its writer drains), then nobody holds it, and then the oldest
-//! candidate takes it when it asks, which is when its grant has just been checked again.
+//! Claims are kept in memory and decided again after a restart. A handover takes three steps: the holder drains its
+//! writer, the branch becomes free, and the oldest candidate takes it on its next offer, when its grant has just
+//! been checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,19 +11,17 @@ use model::{BranchName, GitBranchKey, Millis, RepositoryId, Uid};
 /// A GitBranch that a grant admits and whose credential opened a push session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidate {
-    /// Which GitBranch.
     pub key: GitBranchKey,
-    /// Its incarnation.
+    /// Distinguishes a recreated object of the same name.
     pub uid: Uid,
     /// When it was created.
     pub created_at: Millis,
-    /// The repository, whatever way its URL is spelled.
+    /// The normalized repository.
     pub repository: RepositoryId,
-    /// The branch.
     pub branch: BranchName,
 }
 
-/// Where a GitBranch stands with its claim.
+/// The state of a GitBranch's claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClaimState {
     /// It is no candidate.
@@ -32,7 +30,7 @@ pub enum ClaimState {
     Holds,
     /// It is a candidate without the branch.
     Waits {
-        /// Who holds the branch or comes before it in line; `None` when the branch is its own for the asking.
+        /// The holder or an older candidate; `None` if the next offer will succeed.
         behind: Option<GitBranchKey>,
     },
     /// It held the branch and its writer drains; nobody else may start one.
@@ -43,7 +41,7 @@ pub enum ClaimState {
 #[derive(Debug, Default)]
 pub struct BranchClaims {
     contests: BTreeMap<BranchId, Contest>,
-    /// The contest that each GitBranch is in; it is in one at most.
+    /// The branch that each GitBranch competes for.
     places: BTreeMap<GitBranchKey, BranchId>,
 }
 
@@ -73,10 +71,10 @@ struct Hold {
 }
 
 impl BranchClaims {
-    /// Enters a candidate, or asks again for one that is entered, and answers where it stands.
+    /// Registers or refreshes a candidate and returns its state.
     ///
-    /// The caller has just checked its grant and proved its credential. It takes the branch when nobody holds
-    /// it and nobody older is in line. An older candidate makes a younger holder give up.
+    /// The caller has just checked its grant and credential. The candidate takes the branch if it is free and no
+    /// older candidate is waiting. An older candidate makes a younger holder release the branch.
     pub fn offer(&mut self, candidate: &Candidate) -> ClaimState {
         let id = (candidate.repository.clone(), candidate.branch.clone());
         let place = Rank {
@@ -94,9 +92,9 @@ impl BranchClaims {
         self.state_of(&candidate.key)
     }
 
-    /// Takes a candidate out: no grant admits it any more, or it is being deleted.
+    /// Removes a candidate that lost its grant or is being deleted.
     ///
-    /// A holder is [`ClaimState::GivesUp`] until [`Self::released`]; anybody else is gone at once.
+    /// A holder stays [`ClaimState::GivesUp`] until [`Self::released`]. Other candidates are removed immediately.
     pub fn withdraw(&mut self, key: &GitBranchKey) -> ClaimState {
         if let Some(contest) = self.contest_of(key) {
             contest.line.retain(|place| place.key != *key);
@@ -121,7 +119,7 @@ impl BranchClaims {
         self.forget_if_idle(key);
     }
 
-    /// Answers where a GitBranch stands.
+    /// Returns the state of a GitBranch's claim.
     pub fn state_of(&self, key: &GitBranchKey) -> ClaimState {
         let contest = self.places.get(key).and_then(|id| self.contests.get(id));
         let Some(contest) = contest else {
@@ -153,7 +151,7 @@ impl BranchClaims {
         contest.hold.as_ref().map(|hold| &hold.by.key)
     }
 
-    /// Returns everybody else who is concerned when `key` moves: the other candidates and the holder.
+    /// Returns the other candidates and the holder of the branch that `key` competes for.
     pub fn rivals_of(&self, key: &GitBranchKey) -> BTreeSet<GitBranchKey> {
         let contest = self.places.get(key).and_then(|id| self.contests.get(id));
         let Some(contest) = contest else {
@@ -172,8 +170,8 @@ impl BranchClaims {
         self.contests.get_mut(id)
     }
 
-    /// Ends what the GitBranch had under another repository or as another incarnation. Returns whether it is
-    /// free to enter `id`; it is not while a writer of its own still drains.
+    /// Withdraws the GitBranch's claim under another repository or UID. Returns whether it may compete for `id`,
+    /// which it may not while its old writer is draining.
     fn leave_other_than(&mut self, id: &BranchId, place: &Rank) -> bool {
         let Some(current) = self.places.get(&place.key) else {
             return true;
@@ -218,8 +216,8 @@ impl BranchClaims {
 }
 
 impl Contest {
-    /// Gives a free branch to `asking` when it is the first in line, and makes a holder that is not the first
-    /// give it up. Only the one that asks can take it: the grants of the others were checked longer ago.
+    /// Gives a free branch to `asking` if it is the oldest candidate, and makes a younger holder release it. Only
+    /// the caller can take the branch, because the other candidates' grants were not just checked.
     fn settle(&mut self, asking: &Rank) {
         let Some(first) = self.line.first() else {
             return;

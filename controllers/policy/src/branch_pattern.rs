@@ -1,4 +1,4 @@
-//! Branch patterns: `*`, two variables, and nothing else.
+//! Branch patterns: literal text, `*`, and the two consumer variables.
 
 use std::fmt;
 
@@ -21,13 +21,13 @@ enum Part {
     ConsumerName,
 }
 
-/// A pattern that means nothing, or less than it seems to.
+/// An invalid branch pattern.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidPattern {
-    /// No branch has an empty name.
+    /// The pattern is empty.
     #[error("branch pattern is empty; write \"*\" for every branch")]
     Empty,
-    /// There are two variables, and this is neither.
+    /// A variable other than the two supported ones.
     #[error(
         "branch pattern {pattern} references unknown variable {variable}; the variables are \
          {{consumer.namespace}} and {{consumer.name}}"
@@ -44,7 +44,7 @@ pub enum InvalidPattern {
         /// The pattern as it was written.
         pattern: String,
     },
-    /// Glued to other characters, a variable would also match the neighbours' names.
+    /// A variable is not a whole path segment, so it could match another namespace's branches.
     #[error(
         "branch pattern {pattern} holds {variable} beside other characters; a variable must be a whole \
          path segment"
@@ -55,7 +55,7 @@ pub enum InvalidPattern {
         /// The variable with its braces.
         variable: &'static str,
     },
-    /// A name is whatever its creator typed, so it bounds nothing.
+    /// `{consumer.name}` without `{consumer.namespace}`. Anyone can choose a name, so it restricts nothing.
     #[error(
         "branch pattern {pattern} needs {{consumer.namespace}} beside {{consumer.name}}; a name alone \
          bounds nothing"
@@ -78,10 +78,10 @@ const NAMESPACE: &str = "{consumer.namespace}";
 const NAME: &str = "{consumer.name}";
 
 impl BranchPattern {
-    /// Reads a pattern.
+    /// Parses a pattern.
     ///
     /// # Errors
-    /// Returns the first thing that is wrong with it.
+    /// Returns the first problem.
     pub fn parse(text: &str) -> Result<Self, InvalidPattern> {
         let pattern = || text.to_owned();
         if text.is_empty() {
@@ -121,7 +121,7 @@ impl BranchPattern {
         Ok(Self { parts })
     }
 
-    /// Says whether the pattern gives this branch to the consumer.
+    /// Returns whether the pattern matches the branch for this consumer.
     pub fn matches(&self, branch: &BranchName, consumer: &Consumer) -> bool {
         let pieces: Vec<Piece<'_>> = self.parts.iter().map(|part| part.piece(consumer)).collect();
         matches_pieces(&pieces, branch.as_str())
@@ -151,7 +151,7 @@ impl fmt::Display for BranchPattern {
     }
 }
 
-/// A part with its variable replaced. A value stays text: nothing in it can become a wildcard.
+/// A part with its variable expanded. Values are literal and never act as wildcards.
 enum Piece<'a> {
     Text(&'a str),
     Anything,
@@ -210,8 +210,7 @@ fn check_segments(parts: &[Part]) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Matches the pieces against the whole text. Only the last `*` seen is ever taken back, so the time is at
-/// most the product of the two lengths.
+/// Matches the whole text. Only the last `*` backtracks, so the time is bounded by the product of the two lengths.
 fn matches_pieces(pieces: &[Piece<'_>], text: &str) -> bool {
     let (mut piece, mut at) = (0, 0);
     let mut last_star: Option<(usize, usize)> = None;

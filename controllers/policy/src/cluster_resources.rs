@@ -1,4 +1,4 @@
-//! Which cluster-scoped types may be mirrored, decided on the text of a ClusterWatchRule.
+//! Authorizes the cluster-scoped types that a ClusterWatchRule names.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -29,7 +29,7 @@ impl ClusterResource {
     }
 }
 
-/// The cluster-scoped types that the admitting grants give together.
+/// The union of the cluster-scoped types in all matching grants.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClusterResourceUnion {
     every: bool,
@@ -51,7 +51,7 @@ impl ClusterResourceUnion {
         union
     }
 
-    /// Says whether the type is in the union.
+    /// Returns whether the type is in the union.
     pub fn allows(&self, type_id: &TypeId) -> bool {
         self.every || self.types.contains(type_id)
     }
@@ -73,7 +73,7 @@ impl fmt::Display for ClusterResourceUnion {
 /// The API groups of an item.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemGroups {
-    /// Omitted: the item is judged by the types that it would watch.
+    /// Omitted, so the item is authorized by the types that it matches.
     Omitted {
         /// What its resources match in the source cluster's discovery.
         matched: Vec<TypeId>,
@@ -82,10 +82,10 @@ pub enum ItemGroups {
     Named(Vec<String>),
 }
 
-/// One item of a ClusterWatchRule, as far as its authorization goes.
+/// The parts of a ClusterWatchRule item that authorization needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterItem {
-    /// Its place in `spec.rules`.
+    /// Its index in `spec.rules`.
     pub index: usize,
     /// Its API groups.
     pub groups: ItemGroups,
@@ -119,10 +119,10 @@ impl ClusterItem {
     }
 }
 
-/// Authorizes all items of a ClusterWatchRule whose GitTarget lives in namespace `consumer`.
+/// Authorizes all items of a ClusterWatchRule whose GitTarget is in namespace `consumer`.
 ///
-/// One forbidden type refuses the whole rule: nothing is filtered silently, and a wildcard under a narrow
-/// grant never compiles, so discovery cannot widen a grant.
+/// One forbidden type refuses the whole rule; nothing is filtered silently. A wildcard needs a wildcard grant, so
+/// discovery cannot widen access.
 pub fn authorize_cluster_items(
     items: &[ClusterItem],
     union: &ClusterResourceUnion,

@@ -1,8 +1,7 @@
-//! Conditions: gates contribute verdicts, and `Ready`, `Reconciling` and `Stalled` follow from them once.
+//! Derives `Ready`, `Reconciling` and `Stalled` from the verdicts of individual checks, called gates.
 //!
-//! A stall beats progress, progress beats convergence, and among equals the first contributor names the
-//! reason. The abnormal-true pair is always present, also when it is `False`, so that a reader need not
-//! tell "fine" from "not looked at yet".
+//! Stalled takes precedence over progressing, and that over ready. Among equal verdicts, the first supplies the
+//! reason. `Reconciling` and `Stalled` are always present, so that `False` is distinguishable from unchecked.
 
 use std::borrow::Cow;
 
@@ -10,26 +9,23 @@ use serde::{Deserialize, Serialize};
 
 /// The summary: whether the object does what its spec says.
 pub const READY: &str = "Ready";
-/// Whether work is in flight that needs nobody.
+/// Whether the operator is making progress by itself.
 pub const RECONCILING: &str = "Reconciling";
-/// Whether nothing moves until a person changes something.
+/// Whether the operator is blocked until somebody changes something.
 pub const STALLED: &str = "Stalled";
-/// The reason of everything that is as it should be.
+/// The default reason for success.
 pub const SUCCEEDED: &str = "Succeeded";
-/// The reason of work in flight that has no more precise one.
+/// The default reason for work in progress.
 pub const PROGRESSING: &str = "Progressing";
 
 /// The longest message that Kubernetes keeps, in bytes.
 const LONGEST_MESSAGE: usize = 32_768;
 
-/// Whether a condition holds.
+/// The status of a condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ConditionStatus {
-    /// It holds.
     True,
-    /// It does not.
     False,
-    /// It is not known yet.
     Unknown,
 }
 
@@ -50,36 +46,34 @@ impl From<bool> for ConditionStatus {
     }
 }
 
-/// One condition of a status, in the shape that Kubernetes gives it.
+/// A Kubernetes status condition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// Which condition.
     #[serde(rename = "type")]
     pub type_: String,
-    /// Whether it holds.
     pub status: ConditionStatus,
-    /// Why, as one word for machines.
+    /// The machine-readable reason.
     pub reason: String,
-    /// Why, for people, with the next step where there is one.
+    /// The human-readable message, with the remedy if there is one.
     pub message: String,
-    /// The generation of the spec that was looked at.
+    /// The generation of the spec that was evaluated.
     #[serde(default)]
     pub observed_generation: i64,
     /// When `status` last changed, in RFC 3339.
     pub last_transition_time: String,
 }
 
-/// What a gate says about the object.
+/// The result of one gate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// The gate is open.
+    /// The check passed.
     Met,
-    /// It will open by itself.
+    /// It will pass without intervention.
     Progressing,
     /// A person has to change something first.
     Stalled,
-    /// Nobody has looked yet; it counts as progress.
+    /// Not checked yet; counts as progressing.
     Unknown,
 }
 
@@ -93,10 +87,10 @@ impl Verdict {
     }
 }
 
-/// What all contributions together say.
+/// The combined verdict of all gates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Summary {
-    /// Every gate is open.
+    /// Every gate passed.
     Ready,
     /// Work is in flight.
     Reconciling,
@@ -104,7 +98,7 @@ pub enum Summary {
     Stalled,
 }
 
-/// The conditions of one object while they are being decided.
+/// A builder for the conditions of one object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConditionSet {
     shown: Vec<Statement>,
@@ -127,7 +121,7 @@ struct Explanation {
 }
 
 impl ConditionSet {
-    /// Starts without any gate. `message` is what `Ready` says when every gate is open.
+    /// Creates an empty set. `message` is the message of `Ready` if every gate passes.
     pub fn new(message: impl Into<String>) -> Self {
         Self {
             shown: Vec::new(),
@@ -137,7 +131,7 @@ impl ConditionSet {
         }
     }
 
-    /// Shows a gate as a condition of its own and counts it.
+    /// Adds a gate that has its own condition and affects `Ready`.
     pub fn gate(
         &mut self,
         type_: &'static str,
@@ -150,7 +144,7 @@ impl ConditionSet {
         self.note(type_, verdict.shown(), reason, message);
     }
 
-    /// Counts a gate that has no condition of its own.
+    /// Adds a gate that affects `Ready` but has no condition of its own.
     pub fn contribute(
         &mut self,
         verdict: Verdict,
@@ -165,7 +159,7 @@ impl ConditionSet {
         first.get_or_insert_with(|| explanation(reason.into(), message.into()));
     }
 
-    /// Shows a condition that does not count.
+    /// Adds an informational condition that does not affect `Ready`.
     pub fn note(
         &mut self,
         type_: &'static str,
@@ -185,7 +179,7 @@ impl ConditionSet {
         });
     }
 
-    /// Says what `Ready` says when every gate is open, where `Succeeded` would say too little.
+    /// Overrides the reason and message of `Ready` for the case that every gate passes.
     pub fn succeed_with(
         &mut self,
         reason: impl Into<Cow<'static, str>>,
@@ -194,7 +188,7 @@ impl ConditionSet {
         self.success = explanation(reason.into(), message.into());
     }
 
-    /// Returns what the contributions say together.
+    /// Returns the combined verdict.
     pub fn summary(&self) -> Summary {
         match (&self.stall, &self.progress) {
             (Some(_), _) => Summary::Stalled,
@@ -213,7 +207,7 @@ impl ConditionSet {
         &self.leading().message
     }
 
-    /// Merges with the conditions that were published before: a time moves only where a status flips.
+    /// Merges with the previous conditions. A transition time changes only when the status does.
     pub fn finish(&self, previous: &[Condition], generation: i64, now: &str) -> Vec<Condition> {
         let summary = self.summary();
         let leading = self.leading();
@@ -273,7 +267,7 @@ fn explanation(reason: Cow<'static, str>, mut message: String) -> Explanation {
     Explanation { reason, message }
 }
 
-/// Says whether the text is a reason that the API server accepts:
+/// Returns whether the text is a reason that the API server accepts:
 /// `^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$`, at most 1024 bytes.
 pub fn is_reason(text: &str) -> bool {
     let inner = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == ',' || c == ':';

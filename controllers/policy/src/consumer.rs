@@ -1,4 +1,4 @@
-//! Who asks for access, and which namespaces a grant speaks of.
+//! The consumers of grants, and the selection of their namespaces.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -14,19 +14,18 @@ pub type Labels = BTreeMap<String, String>;
 /// The object that asks for access: a GitBranch, a GitTarget or an applier claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Consumer {
-    /// The namespace it lives in. It is what bounds: creating something there takes permission.
+    /// Its namespace. This is the security boundary, since RBAC controls who can create objects there.
     pub namespace: Namespace,
     /// Its name, which its creator chose freely.
     pub name: ObjectName,
-    /// The labels of its namespace; empty when the namespace could not be read, so that nothing is admitted
-    /// by a label that nobody saw.
+    /// The labels of its namespace; empty if the namespace could not be read.
     pub namespace_labels: Labels,
 }
 
 /// The namespaces of the control cluster whose consumers a grant admits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsumerNamespaces {
-    /// The namespace of the object that holds the grant.
+    /// The namespace of the object that contains the grant.
     Same,
     /// Exactly these.
     Names(BTreeSet<Namespace>),
@@ -37,7 +36,7 @@ pub enum ConsumerNamespaces {
 }
 
 impl ConsumerNamespaces {
-    /// Says whether a grant held in namespace `owner` admits the consumer.
+    /// Returns whether a grant held in namespace `owner` admits the consumer.
     pub fn admits(&self, consumer: &Consumer, owner: &Namespace) -> bool {
         match self {
             Self::Same => consumer.namespace == *owner,
@@ -47,7 +46,7 @@ impl ConsumerNamespaces {
         }
     }
 
-    /// Returns the words for a message, where the grant is held in namespace `owner`.
+    /// Describes the selection for a message. `owner` is the namespace of the grant.
     pub fn describe(&self, owner: &Namespace) -> String {
         match self {
             Self::Same => owner.to_string(),
@@ -58,7 +57,7 @@ impl ConsumerNamespaces {
     }
 }
 
-/// A label selector that is matched here, because the labels are those of the control cluster's Namespaces.
+/// A label selector for the control cluster's Namespaces, evaluated locally.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamespaceSelector {
     requirements: Vec<LabelRequirement>,
@@ -74,11 +73,10 @@ enum LabelRequirement {
 }
 
 impl NamespaceSelector {
-    /// Takes the two halves of a Kubernetes `LabelSelector`.
+    /// Builds a selector from `matchLabels` and `matchExpressions`.
     ///
     /// # Errors
-    /// Returns what Kubernetes would refuse, and refuses a selector without requirements: it would admit
-    /// every namespace, which takes the word `All`.
+    /// Fails on anything that Kubernetes would reject, and on an empty selector; use `All` for that.
     pub fn new(
         match_labels: &BTreeMap<String, String>,
         match_expressions: &[Requirement],
@@ -102,7 +100,7 @@ impl NamespaceSelector {
         Ok(Self { requirements, text })
     }
 
-    /// Says whether all requirements hold for the labels.
+    /// Returns whether all requirements hold for the labels.
     pub fn matches(&self, labels: &Labels) -> bool {
         self.requirements
             .iter()

@@ -1,4 +1,4 @@
-//! Grants: lists on the object that lends something, joined by union.
+//! Evaluates grant lists. A consumer gets the union of all grants that match it.
 
 use std::fmt;
 
@@ -10,10 +10,10 @@ use crate::consumer::{Consumer, ConsumerNamespaces};
 use crate::message_format::{joined, quoted};
 use crate::source_scope::{NamespaceScope, NamespaceUnion};
 
-/// One entry of a grant list: whom it admits, and to what.
+/// One entry of a grant list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grant<S> {
-    /// Whose consumers it admits.
+    /// The namespaces that it admits.
     pub consumers: ConsumerNamespaces,
     /// What they may do.
     pub scope: S,
@@ -46,7 +46,7 @@ pub struct SourceScope {
     pub cluster_resources: ClusterResourceUnion,
 }
 
-/// The object that holds a grant list, as messages name it.
+/// The object that contains a grant list, for messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GrantHolder {
     /// The kind, such as `GitProvider`.
@@ -65,12 +65,11 @@ impl fmt::Display for GrantHolder {
     }
 }
 
-/// The answer to a request: what it may use, or a refusal that names the grants.
+/// The result of a grant check: the allowed scope, or a refusal that names the grants.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Admission<T> {
     /// Granted, with the scope that follows.
     Admitted(T),
-    /// Refused.
     Refused(Box<Refusal>),
 }
 
@@ -99,7 +98,7 @@ impl<T> Admission<T> {
     }
 }
 
-/// Answers whether any grant admits the consumer, with the scopes of all that do.
+/// Returns the scopes of all grants that admit the consumer, or a refusal if none does.
 pub fn admit<'g, S>(
     consumer: &Consumer,
     holder: &GrantHolder,
@@ -117,7 +116,7 @@ pub fn admit<'g, S>(
     }
 }
 
-/// Answers whether the consumer, a GitBranch, may claim the branch through a GitProvider.
+/// Checks whether a GitBranch may claim the branch through a GitProvider.
 pub fn admit_branch(
     consumer: &Consumer,
     branch: &model::BranchName,
@@ -145,7 +144,7 @@ pub fn admit_branch(
     })
 }
 
-/// Answers whether the consumer, a GitTarget, may write through a GitBranch.
+/// Checks whether a GitTarget may write through a GitBranch.
 pub fn admit_writer(
     consumer: &Consumer,
     holder: &GrantHolder,
@@ -154,7 +153,7 @@ pub fn admit_writer(
     admit(consumer, holder, grants).and_then(|_| Admission::Admitted(()))
 }
 
-/// Answers what the consumer, a GitTarget, may mirror through a KubeProvider.
+/// Returns what a GitTarget may mirror through a KubeProvider.
 pub fn admit_source(
     consumer: &Consumer,
     holder: &GrantHolder,
@@ -170,7 +169,7 @@ pub fn admit_source(
     })
 }
 
-/// Answers whether the consumer, an applier claim, may hold an applier that lives in `namespace`.
+/// Checks whether an applier claim may control an applier in `namespace`.
 pub fn admit_applier(
     consumer: &Consumer,
     namespace: &Namespace,
@@ -195,7 +194,7 @@ pub fn admit_applier(
 }
 
 impl<T> Admission<T> {
-    /// Makes a refusal about a grant: nothing is wrong in Git, and whoever owns the grant can lift it.
+    /// Builds a refusal that the owner of the grant can resolve.
     pub(crate) fn refused(code: RefusalCode, message: String, remedy: String) -> Self {
         Self::Refused(Box::new(Refusal {
             code,

@@ -1,4 +1,4 @@
-//! Which KubeProviders may use the operator's own identity: a list that only the installer writes.
+//! The allowlist of KubeProviders that may use the operator's own identity. It is set at installation.
 
 use std::collections::BTreeSet;
 
@@ -47,12 +47,12 @@ impl InClusterConsent {
         }
     }
 
-    /// Takes providers that were read elsewhere.
+    /// Builds the list from parsed entries.
     pub fn of(providers: BTreeSet<KubeProviderKey>) -> Self {
         Self { providers }
     }
 
-    /// Says whether the provider may use the operator's own identity.
+    /// Returns whether the provider may use the operator's own identity.
     pub fn allows(&self, provider: &KubeProviderKey) -> bool {
         self.providers.contains(provider)
     }

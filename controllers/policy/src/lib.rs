@@ -1,14 +1,12 @@
-//! Who may use what, and what follows from it.
+//! Authorization, ownership and readiness decisions.
 //!
-//! Every function here is a decision over values: grants admit consumers, claims give each branch one
-//! holder, overlaps give each folder and each collection one owner, and gates add up to conditions. The
-//! crate reads nothing and writes nothing: no clock, no cluster, no Git; time is an argument and a refusal
-//! is a result. It does not know CRD types either: `reconcilers` converts them at its border.
+//! All functions are pure: time is an argument, and a refusal is a return value. The crate does not know the CRD
+//! types; `reconcilers` converts them.
 //!
-//! Reading order: [`consumer`] and [`grants`] say who is admitted; [`branch_pattern`], [`source_scope`] and
-//! [`cluster_resources`] say to what; [`branch_claim`], [`overlap`] and [`audit_route`] settle who comes
-//! first; [`in_cluster`] is the installer's consent; [`conditions`], [`readiness`] and [`status_floor`] are
-//! what a user sees of it.
+//! - Who is admitted: [`consumer`], [`grants`], [`in_cluster`].
+//! - To what: [`branch_pattern`], [`source_scope`], [`cluster_resources`].
+//! - Who wins a conflict: [`branch_claim`], [`overlap`], [`audit_route`].
+//! - What the status shows: [`conditions`], [`readiness`], [`status_floor`].
 
 pub mod consumer;
 pub mod grants;

@@ -1,4 +1,4 @@
-//! How lists read in a message.
+//! Formats lists for messages.
 
 use std::fmt::Display;
 

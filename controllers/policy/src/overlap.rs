@@ -1,17 +1,16 @@
-//! Which GitTarget owns a folder, and which rule owns a collection. The older one keeps what it has.
+//! Resolves overlapping folders of GitTargets and overlapping collections of rules. The older object wins.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 use model::{Collection, FolderPath, GitBranchKey, Millis, Scope, TargetKey, Uid};
 
-/// A GitTarget that its GitBranch and its KubeProvider admit. Nobody else holds a path, so a target created
-/// first cannot block a folder on somebody else's branch.
+/// A GitTarget's claim on a folder. Only admitted targets have one, so an unauthorized target cannot block a
+/// folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PathClaim {
-    /// Which target.
     pub target: TargetKey,
-    /// Its incarnation, which decides between two of the same age.
+    /// Breaks ties between targets of the same age.
     pub uid: Uid,
     /// When it was created.
     pub created_at: Millis,
@@ -21,9 +20,9 @@ pub struct PathClaim {
     pub path: FolderPath,
 }
 
-/// Returns the targets that lose, each with the claim that it collides with.
+/// Returns each losing target with the claim that it conflicts with.
 ///
-/// The oldest claims first. A target that loses holds nothing, so it keeps no third one out.
+/// Claims are evaluated oldest first. A losing target owns nothing, so it cannot block a third one.
 pub fn path_conflicts(claims: &[PathClaim]) -> BTreeMap<TargetKey, PathClaim> {
     let mut in_line: Vec<&PathClaim> = claims.iter().collect();
     in_line.sort_by_key(|claim| (claim.created_at, &claim.uid));
@@ -50,7 +49,7 @@ pub struct RuleCollections<K> {
     pub rule: K,
     /// When it was created.
     pub created_at: Millis,
-    /// What its items select, each with the place of the item in `spec.rules`.
+    /// The selected collections, each with its index in `spec.rules`.
     pub collections: Vec<(usize, Collection)>,
 }
 
@@ -72,7 +71,7 @@ pub enum CollectionConflict<K> {
         rule: K,
         /// Its collection.
         collection: Collection,
-        /// The rule that keeps what it has.
+        /// The older rule.
         older: K,
         /// That rule's collection.
         kept: Collection,
@@ -106,10 +105,10 @@ impl<K: Display> Display for CollectionConflict<K> {
     }
 }
 
-/// Returns the rules of one GitTarget that are refused, each with the first overlap.
+/// Returns the refused rules of one GitTarget, each with its first overlap.
 ///
-/// The older rule, then the one that sorts first, keeps its collections; a refused rule holds none. An exact
-/// duplicate is no overlap: it shares one stream.
+/// The older rule wins, then the one that sorts first. A refused rule owns no collections. Exact duplicates do not
+/// conflict; they share one watch.
 pub fn collection_conflicts<K: Ord + Clone>(
     rules: &[RuleCollections<K>],
 ) -> BTreeMap<K, CollectionConflict<K>> {
@@ -168,7 +167,7 @@ fn conflict_with_kept<K: Clone>(
     None
 }
 
-/// Says whether two collections could see one object without being the same collection.
+/// Returns whether two collections could see one object without being the same collection.
 pub fn overlaps(a: &Collection, b: &Collection) -> bool {
     let scopes_meet = match (&a.scope, &b.scope) {
         (Scope::Cluster, Scope::Cluster) => true,

@@ -1,8 +1,7 @@
-//! When a GitTarget is Ready, and what it says until then.
+//! Computes the conditions of a GitTarget.
 //!
-//! A target is Ready only when its first replay is in Git. Until then it says what it is doing, how far it
-//! is, and who has to do something if anybody has. The inputs are what each gate knows; the times in them
-//! are texts, because they only ever reach a message.
+//! A target is Ready only once its first replay is in Git. Until then, the conditions report the progress or the
+//! problem. Times are passed as strings because they appear only in messages.
 
 use model::{FolderPath, Layout, RenderRoot};
 
@@ -18,10 +17,10 @@ pub use gates::{
 };
 pub use problem::TargetProblem;
 
-/// How many render roots of one folder are named.
+/// The maximum number of render roots listed in a message.
 const NAMED_ROOTS: usize = 10;
 
-/// Everything that decides whether a GitTarget is Ready, and what is shown beside that.
+/// The inputs to a GitTarget's conditions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetReadiness {
     /// What is wrong with the configuration; `None` when nothing is.
@@ -34,15 +33,15 @@ pub struct TargetReadiness {
     pub kube_provider: ReadyGate,
     /// Whether the source cluster answers.
     pub source: SourceGate,
-    /// How the watches of the target do.
+    /// The state of the target's watches.
     pub streams: StreamGate,
     /// Whether the folder can be managed.
     pub path: PathGate,
-    /// Which kustomization governs the folder; `None` while nobody has looked.
+    /// The folder's kustomize layout; `None` before the first scan.
     pub layout: Option<Layout>,
     /// Whether Git and the cluster agree where they must.
     pub render: RenderGate,
-    /// Since when nothing can be published, if so.
+    /// The current push outage, if any.
     pub outage: Option<Outage>,
     /// How far the first replay is.
     pub first_replay: FirstReplay,
@@ -51,8 +50,8 @@ pub struct TargetReadiness {
 }
 
 impl TargetReadiness {
-    /// Turns the gates into conditions. Contributions are in the order in which a person would have to fix
-    /// them, because the first of a class names the reason.
+    /// Turns the gates into conditions. They are added in the order in which a user should fix them, because the
+    /// first supplies the reason.
     pub fn conditions(&self) -> ConditionSet {
         let mut set = ConditionSet::new("the folder mirrors the source cluster");
         self.validated(&mut set);
@@ -202,8 +201,8 @@ impl TargetReadiness {
         }
     }
 
-    /// Says which kustomization governs the folder. It holds nothing back by itself: with several of them existing
-    /// documents are written as before, and each new one is refused by name.
+    /// Adds `LayoutResolved`, which does not affect `Ready`. With several roots, existing documents are still
+    /// written and only new ones are refused.
     fn layout(&self, set: &mut ConditionSet) {
         let (status, reason, message) = match &self.layout {
             None => (
@@ -333,7 +332,7 @@ fn several_roots(roots: &[FolderPath]) -> String {
     )
 }
 
-/// A watch that may not be opened outweighs those that are tried again.
+/// A forbidden watch takes precedence over watches that are being retried.
 fn trouble(tracked: usize, blocked: &[StreamTrouble]) -> (Verdict, &'static str, String) {
     let not_permitted =
         |trouble: &&StreamTrouble| matches!(trouble, StreamTrouble::NotPermitted { .. });

@@ -1,4 +1,4 @@
-//! Which namespaces of a source cluster may be mirrored, and whether the items of a rule ask for less.
+//! Authorizes the source namespaces that a WatchRule names.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -33,7 +33,7 @@ impl NamespaceScope {
     }
 }
 
-/// The namespaces that the admitting grants give together.
+/// The union of the namespaces in all matching grants.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NamespaceUnion {
     every: bool,
@@ -61,7 +61,7 @@ impl NamespaceUnion {
         union
     }
 
-    /// Says whether the one namespace is in the union.
+    /// Returns whether the one namespace is in the union.
     pub fn allows(&self, namespace: &Namespace) -> bool {
         self.every || self.names.contains(namespace)
     }
@@ -120,14 +120,14 @@ impl RequestedNamespace {
     }
 }
 
-/// One item of a WatchRule, as far as its authorization goes.
+/// The parts of a WatchRule item that authorization needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamespaceItem {
-    /// Its place in `spec.rules`.
+    /// Its index in `spec.rules`.
     pub index: usize,
     /// What it selects, in the words of the rule, such as `configmaps, secrets`.
     pub selects: String,
-    /// Where it wants to look.
+    /// The requested namespace.
     pub namespace: RequestedNamespace,
 }
 
@@ -145,10 +145,9 @@ impl fmt::Display for NamespaceItem {
     }
 }
 
-/// Authorizes all items of a rule whose GitTarget lives in namespace `consumer`.
+/// Authorizes all items of a rule whose GitTarget is in namespace `consumer`.
 ///
-/// An item outside the union refuses the whole rule: mirroring a part of what was asked for would look like
-/// all of it.
+/// One forbidden item refuses the whole rule, so that a partial mirror is never mistaken for a complete one.
 pub fn authorize_items(
     items: &[NamespaceItem],
     union: &NamespaceUnion,

@@ -1,45 +1,45 @@
-//! How often a status that follows the remote may be written.
+//! Rate-limits updates of a GitBranch's `status.remote`.
 //!
-//! Every push and fetch proves where a branch is. Writing that each time would invalidate every watcher's
-//! copy at the pace of the branch, so what is proved and what is published are two rates.
+//! Every push and fetch verifies the tip of the branch. Writing each result would wake every watcher of the object
+//! at the rate of the pushes.
 
 use model::{CommitId, Millis, RepositoryId};
 
-/// The least time between two writes of a proof.
+/// The minimum interval between two updates.
 pub const FLOOR: Millis = 60_000;
 
-/// Where a branch was proved to be.
+/// A verified tip of a branch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RemoteProof {
     /// The repository that was asked.
     pub repository: RepositoryId,
     /// The commit; `None` when the branch is not on the remote.
     pub commit: Option<CommitId>,
-    /// When it was proved, in wall time.
+    /// The wall-clock time of the verification.
     pub verified_at: Millis,
 }
 
-/// What to do with the proof that is in the status.
+/// The action to take on `status.remote`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FloorDecision {
     /// Leave the status as it is.
     Keep,
     /// Write the newer proof now.
     Write,
-    /// Take back the proof: it is about another repository and there is none yet about this one.
+    /// Clear it: it describes another repository, and the current one is not verified yet.
     Clear,
-    /// Write when the floor lifts.
+    /// Write it when the interval has passed.
     Wait {
-        /// How long from now.
+        /// The remaining time.
         after: Millis,
     },
 }
 
-/// Decides what becomes of the published proof.
+/// Decides whether to update the published tip.
 ///
-/// `repository` is the one the branch belongs to now, `written_at` the wall time of the last write as far as
-/// this process knows; after a restart the published proof's own time stands in for it. The first proof and
-/// one that corrects another repository's do not wait.
+/// `repository` is the branch's current repository. `written_at` is the time of this process's last update; after a
+/// restart, the published time is used instead. The first update, and one that corrects the repository, are not
+/// delayed.
 pub fn decide(
     published: Option<&RemoteProof>,
     proved: Option<&RemoteProof>,

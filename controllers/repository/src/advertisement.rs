@@ -1,10 +1,10 @@
-//! What a remote says about itself: every conclusion about a remote is drawn from one of these.
+//! The parsed ref advertisement of a remote.
 
 use std::collections::BTreeMap;
 
 use model::{BranchName, CommitId};
 
-/// The hash that a repository names its objects by.
+/// The hash algorithm of a repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ObjectFormat {
     /// 40 hex digits.
@@ -31,24 +31,23 @@ impl ObjectFormat {
     }
 }
 
-/// What `HEAD` of the remote is.
+/// The remote's `HEAD`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Head {
-    /// It names a branch, which may not exist (yet).
+    /// A symbolic ref to a branch, which may be unborn.
     Branch(BranchName),
-    /// It is a commit: detached, or the server does not say which branch it means.
+    /// A commit: `HEAD` is detached, or the server does not advertise its target.
     Detached(CommitId),
 }
 
 /// The refs of a remote at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Advertisement {
-    /// Every branch and the commit that it is at.
+    /// The tip of each branch.
     pub branches: BTreeMap<BranchName, CommitId>,
-    /// How many refs the server listed that are no branch. When it was asked for branches only and has
-    /// some, this is not the full number.
+    /// The number of advertised refs that are not branches. It is incomplete if only branches were requested.
     pub other_refs: usize,
-    /// What `HEAD` is. `None` when the server did not say, as in every push session.
+    /// `None` if `HEAD` was not advertised, as in every push session.
     pub head: Option<Head>,
     /// The repository's hash.
     pub object_format: ObjectFormat,
@@ -58,18 +57,13 @@ pub struct Advertisement {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DefaultBranch {
     /// The default branch, and the commit that it is at.
-    Found {
-        /// The branch.
-        branch: BranchName,
-        /// Its commit.
-        tip: CommitId,
-    },
+    Found { branch: BranchName, tip: CommitId },
     /// The repository has no refs at all, so a first commit starts its history.
     Unborn {
         /// The branch that `HEAD` names.
         branch: Option<BranchName>,
     },
-    /// The repository has refs, but `HEAD` names no branch that it carries.
+    /// The repository has refs, but `HEAD` points to no existing branch.
     Missing {
         /// The branch that `HEAD` names.
         branch: Option<BranchName>,
@@ -77,18 +71,18 @@ pub enum DefaultBranch {
 }
 
 impl Advertisement {
-    /// Returns the commit that a branch is at.
+    /// Returns the tip of a branch.
     pub fn branch(&self, branch: &BranchName) -> Option<&CommitId> {
         self.branches.get(branch)
     }
 
-    /// Says whether the repository has no refs at all, tags included.
+    /// Returns whether the repository has no refs at all, tags included.
     pub fn is_empty(&self) -> bool {
         self.branches.is_empty() && self.other_refs == 0
     }
 
-    /// Returns the default branch. A commit without a name resolves to `master` when that is at the same
-    /// commit, otherwise to the alphabetically first branch that is.
+    /// Returns the default branch. A detached `HEAD` resolves to `master` if that is at the same commit, and
+    /// otherwise to the alphabetically first branch that is.
     pub fn default_branch(&self) -> DefaultBranch {
         let named = match &self.head {
             Some(Head::Branch(branch)) => Some(branch.clone()),
@@ -108,7 +102,7 @@ impl Advertisement {
         }
     }
 
-    /// Returns the existing branch whose name forbids this one: Git keeps no `a` beside `a/b`.
+    /// Returns an existing branch whose name conflicts with this one: Git cannot have both `a` and `a/b`.
     pub fn name_conflict(&self, wanted: &BranchName) -> Option<&BranchName> {
         let below = |folder: &str, name: &str| {
             name.strip_prefix(folder)

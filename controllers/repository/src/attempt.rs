@@ -9,8 +9,7 @@ use crate::store::{self, Objects, Store};
 
 pub use crate::store::{CommitText, Pack, TreeEdit};
 
-/// A chain of commits on top of a base, or of nothing. Dropping it is all it takes to undo it; the store
-/// that it reads from is not changed by it.
+/// A chain of in-memory commits on an optional base. The store is not modified, so dropping the attempt undoes it.
 pub struct Attempt {
     objects: Objects,
     snapshots: Snapshots,
@@ -29,10 +28,10 @@ impl std::fmt::Debug for Attempt {
 }
 
 impl Attempt {
-    /// Starts on a commit of the store; without one, the first commit starts a history.
+    /// Starts on a commit of the store. Without a base, the first commit is a root commit.
     ///
     /// # Errors
-    /// Fails when the store does not hold the base or is damaged.
+    /// Fails if the base is not in the store or the store is damaged.
     pub fn new(store: &Store, base: Option<&CommitId>) -> Result<Self, StoreError> {
         let (objects, snapshots) = store.fork();
         if let Some(base) = base {
@@ -46,7 +45,7 @@ impl Attempt {
         })
     }
 
-    /// Returns what the commits build on.
+    /// Returns the base commit.
     pub fn base(&self) -> Option<&CommitId> {
         self.base.as_ref()
     }
@@ -56,24 +55,24 @@ impl Attempt {
         self.tip.as_ref()
     }
 
-    /// Says whether there is no commit yet.
+    /// Returns whether there is no commit yet.
     pub fn is_empty(&self) -> bool {
         self.tip == self.base
     }
 
-    /// Reads the last commit for a folder.
+    /// Returns a snapshot of the last commit for a folder.
     ///
     /// # Errors
-    /// Fails when the folder is none or the store is damaged.
+    /// Fails if the path is not a directory or the store is damaged.
     pub fn snapshot(&mut self, folder: &FolderPath) -> Result<TreeSnapshot, StoreError> {
         self.snapshots
             .read(&self.objects, self.tip.as_ref(), folder)
     }
 
-    /// Adds one commit with these edits, all or none. `None` means that they change nothing.
+    /// Adds one commit with these edits, atomically. Returns `None` if they change nothing.
     ///
     /// # Errors
-    /// Fails when an edit is refused or the store is damaged; the attempt is then as it was.
+    /// Fails if an edit is refused or the store is damaged. The attempt is then unchanged.
     pub fn commit(
         &mut self,
         edits: &[TreeEdit],
@@ -82,10 +81,10 @@ impl Attempt {
         self.add(edits, text, None)
     }
 
-    /// Adds one commit as [`commit`](Self::commit) does, signed. Equal inputs make equal commits.
+    /// Like [`commit`](Self::commit), but signed. Equal inputs give equal commits.
     ///
     /// # Errors
-    /// Fails as `commit` does, and when the key makes no signature that holds.
+    /// Fails as `commit` does, or if the key produces no valid signature.
     pub fn commit_signed(
         &mut self,
         edits: &[TreeEdit],

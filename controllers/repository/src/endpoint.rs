@@ -1,4 +1,4 @@
-//! One Git remote as it is configured, and how long and how much we let it keep us busy.
+//! The configuration of a Git remote: address, credential, trust and limits.
 
 use std::time::{Duration, Instant};
 
@@ -13,30 +13,29 @@ use crate::http::HttpRemote;
 use crate::remote::Remote;
 use crate::ssh::SshRemote;
 
-/// A remote, with everything needed to reach it. Never changes: a new Secret makes a new endpoint.
+/// Everything needed to connect to a remote. It is immutable: a changed Secret gives a new endpoint.
 #[derive(Debug, Clone)]
 pub struct Endpoint {
-    /// Where the repository is.
+    /// The repository URL.
     pub url: RepositoryUrl,
-    /// How we identify ourselves.
+    /// The credential to authenticate with.
     pub credential: Credential,
-    /// Which certificate authorities we believe.
+    /// The trusted certificate authorities.
     pub trust: TlsTrust,
-    /// Which host keys we believe, for SSH.
+    /// The trusted SSH host keys.
     pub host_keys: HostKeyTrust,
-    /// Whether a proxy may stand between; SSH knows none.
+    /// The proxy setting. SSH ignores it.
     pub proxy: ProxyPolicy,
-    /// How long and how much.
+    /// Timeouts and size limits.
     pub limits: Limits,
 }
 
 impl Endpoint {
-    /// Prepares to speak with the remote over what its URL names; nothing is sent. Calls wait on `runtime`,
-    /// so they must not be made from one of its async workers; `cancel` ends the call that is running and
-    /// all later ones.
+    /// Creates a client for the URL's transport without connecting. Its calls block on `runtime`, so they must not
+    /// be made from an async worker. `cancel` aborts the running call and all later ones.
     ///
     /// # Errors
-    /// Fails when the endpoint does not fit together.
+    /// Fails if the settings are inconsistent, such as an SSH key with an HTTP URL.
     pub fn remote(
         &self,
         runtime: Handle,
@@ -58,14 +57,14 @@ pub enum ProxyPolicy {
     FromEnvironment,
 }
 
-/// The bounds on one conversation with a remote.
+/// Timeouts and size limits for one session with a remote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// The longest one call may take, from its first byte to its last.
+    /// The timeout of one whole call.
     pub call_timeout: Duration,
-    /// The longest a fetch may take that has nothing to build on.
+    /// The timeout of a fetch without a known base commit.
     pub first_fetch_timeout: Duration,
-    /// The longest until a connection stands.
+    /// The timeout for establishing a connection.
     pub connect_timeout: Duration,
     /// The longest wait for the next byte.
     pub idle_timeout: Duration,
@@ -79,11 +78,11 @@ pub struct Limits {
     pub max_advertised_refs: usize,
 }
 
-/// The least that a call has which must end with something else.
+/// The minimum time that a call gets, however close its deadline is.
 const LEAST_CALL: Duration = Duration::from_secs(10);
 
 impl Limits {
-    /// The values that the operator uses unless its flags say otherwise (D36).
+    /// The operator's defaults.
     pub const RECOMMENDED: Self = Self {
         call_timeout: Duration::from_secs(120),
         first_fetch_timeout: Duration::from_secs(900),
@@ -95,7 +94,7 @@ impl Limits {
         max_advertised_refs: 1_000_000,
     };
 
-    /// Shortens a call so that it ends by a moment, as far as that leaves it time to do anything.
+    /// Shortens the call timeout to meet a deadline, but not below the minimum.
     pub(crate) fn ending_by(self, moment: Option<Instant>, now: Instant) -> Self {
         let left = moment.map(|moment| moment.saturating_duration_since(now).max(LEAST_CALL));
         Self {

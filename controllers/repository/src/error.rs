@@ -1,4 +1,4 @@
-//! What can go wrong, in the cases that a caller treats differently.
+//! Errors of remotes and stores, with retry advice.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,31 +8,31 @@ use model::{CommitId, FolderPath, RepoPath};
 use crate::host_keys::HostKeyError;
 use crate::sign::SigningFailed;
 
-/// When a failed call is worth another try.
+/// When to retry a failed call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retry {
-    /// The world may be better later.
+    /// The failure is transient.
     AfterBackoff,
-    /// Somebody has to change the configuration, the credential or the server first.
+    /// The configuration, credential or server must change first.
     AfterChange,
-    /// The same call fails for ever.
+    /// The failure is permanent.
     Never,
 }
 
-/// A conversation with a remote that did not end as it should. No variant holds a credential, and every
-/// text of the server in it is short, on one line and without control characters.
+/// A failed session with a remote. No variant contains a credential, and server messages are truncated to one line
+/// without control characters.
 #[derive(Debug, thiserror::Error)]
 pub enum RemoteError {
-    /// No connection stood, or it broke.
+    /// The connection failed or broke.
     #[error("the host cannot be reached: {detail}")]
     Unreachable {
-        /// What the network said.
+        /// The network error.
         detail: String,
     },
     /// The server's certificate was not accepted, or TLS failed otherwise.
     #[error("no trusted TLS connection: {detail}; a private CA goes into the Secret's ca.crt")]
     Tls {
-        /// What TLS said.
+        /// The TLS error.
         detail: String,
     },
     /// 401.
@@ -44,7 +44,7 @@ pub enum RemoteError {
         after_colon(words)
     )]
     Forbidden {
-        /// What the server says to people; empty when it says nothing.
+        /// The server's message, possibly empty.
         words: String,
         /// How long the server asks us to wait.
         retry_after: Option<Duration>,
@@ -55,68 +55,67 @@ pub enum RemoteError {
     /// Something answered, but not a Git server that speaks the smart protocol.
     #[error("the URL does not lead to a Git server: {detail}")]
     NotAGitServer {
-        /// What it answered instead.
+        /// A description of the response.
         detail: String,
     },
-    /// The server sends us elsewhere, and we do not follow.
+    /// A redirect that is not allowed.
     #[error("the server redirects, and the redirect is not followed: {rule}")]
     Redirect {
         /// The rule that the redirect breaks.
         rule: &'static str,
     },
-    /// Another HTTP status that stands for failure.
+    /// Any other HTTP error status.
     #[error("the server answered HTTP {status}{}", after_colon(words))]
     ServerError {
-        /// The status.
         status: u16,
-        /// What the server says to people; empty when it says nothing.
+        /// The server's message, possibly empty.
         words: String,
         /// How long the server asks us to wait.
         retry_after: Option<Duration>,
     },
-    /// The answer is not what the protocol allows.
+    /// The response violates the Git protocol.
     #[error("the server's answer breaks Git's protocol: {detail}")]
     Protocol {
-        /// Where it breaks.
+        /// A description of the violation.
         detail: String,
     },
-    /// A limit of time passed.
+    /// A timeout expired.
     #[error("the server took too long: {phase}")]
     TimedOut {
         /// What we were waiting for.
         phase: &'static str,
     },
-    /// A limit of size passed.
+    /// A size limit was exceeded.
     #[error("the server's answer is larger than the limit: {what}")]
     TooLarge {
         /// What was too large.
         what: &'static str,
     },
-    /// The caller gave up.
+    /// The caller cancelled the call.
     #[error("the call was cancelled")]
     Cancelled,
-    /// The server or this version cannot do it.
+    /// The server or this client lacks a required feature.
     #[error("not supported: {what}")]
     Unsupported {
         /// What is not supported, and by whom.
         what: &'static str,
     },
-    /// The server ended the conversation with a reason.
+    /// The server ended the session with an error message.
     #[error("the server refused: {text}")]
     HostSaid {
-        /// The server's words.
+        /// The server's message.
         text: String,
     },
-    /// The server took the pack but could not move the branch, which is where it was.
+    /// The server accepted the pack but failed to update the ref.
     #[error("the server could not update the branch: {text}")]
     NotUpdated {
-        /// The server's words.
+        /// The server's message.
         text: String,
     },
-    /// The server lacks the history that our commit builds on: our store is wrong about it.
+    /// The server lacks our commit's ancestors, so the local store is out of date.
     #[error("the server lacks the history below our commit; the local store must be fetched again")]
     HistoryMissing,
-    /// The server does not know our SSH key.
+    /// The server rejected our SSH key.
     #[error(
         "the server does not accept the SSH key {fingerprint} for user {user}: add its public half to the \
          repository, with write access"
@@ -127,15 +126,15 @@ pub enum RemoteError {
         /// The fingerprint of the public key.
         fingerprint: String,
     },
-    /// The server shows a host key that we do not believe.
+    /// The server's host key is not trusted.
     #[error(transparent)]
     HostKey(#[from] HostKeyError),
-    /// The local store failed while we talked.
+    /// The local store failed during the session.
     #[error("the local object store failed")]
     Store(#[from] StoreError),
 }
 
-/// Adds what a server says to people to a message.
+/// Formats an optional server message as a suffix.
 fn after_colon(words: &str) -> String {
     match words.is_empty() {
         true => String::new(),
@@ -144,7 +143,7 @@ fn after_colon(words: &str) -> String {
 }
 
 impl RemoteError {
-    /// Says when another try makes sense.
+    /// Returns when to retry.
     pub fn retry(&self) -> Retry {
         match self {
             Self::Unreachable { .. }
@@ -169,7 +168,7 @@ impl RemoteError {
         }
     }
 
-    /// Returns how long the server asks to be left alone, an hour at the most.
+    /// Returns the server's `Retry-After`, capped at an hour.
     pub fn asked_wait(&self) -> Option<Duration> {
         match self {
             Self::ServerError { retry_after, .. } | Self::Forbidden { retry_after, .. } => {
@@ -179,7 +178,7 @@ impl RemoteError {
         }
     }
 
-    /// Returns what the server says in it.
+    /// Returns the server's message in this error.
     pub(crate) fn text_of_the_server(&mut self) -> Option<&mut String> {
         match self {
             Self::Unreachable { detail }
@@ -209,55 +208,48 @@ impl RemoteError {
     }
 }
 
-/// The local store could not do what was asked.
+/// A failure of the local store.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The store is broken or gone. It is a cache: drop its directory and fetch again.
     #[error("the object store at {} is damaged ({what}); it must be fetched again", .dir.display())]
     Damaged {
-        /// Where the store is.
+        /// The store's directory.
         dir: PathBuf,
         /// What is wrong with it.
         what: String,
     },
-    /// The store is whole but does not hold this commit.
+    /// The store is intact but lacks this commit.
     #[error("commit {} is not in the object store; it must be fetched first", .id.short())]
-    UnknownCommit {
-        /// The commit that was asked for.
-        id: CommitId,
-    },
+    UnknownCommit { id: CommitId },
     /// The path leads to a file, a link or a submodule.
     #[error("{path} is not a folder in this commit")]
-    NotAFolder {
-        /// The path.
-        path: FolderPath,
-    },
-    /// An edit that must not be made.
+    NotAFolder { path: FolderPath },
+    /// An edit was refused.
     #[error(transparent)]
     Edit(#[from] EditRefusal),
     /// The commit could not be signed. Nothing was written.
     #[error(transparent)]
     Signing(#[from] SigningFailed),
-    /// The disk does not let us.
+    /// An I/O error.
     #[error("the object store at {} cannot be written: {what}", .dir.display())]
     Io {
-        /// Where the store is.
+        /// The store's directory.
         dir: PathBuf,
-        /// What was being done.
+        /// The operation that failed.
         what: &'static str,
-        /// What the system said.
         #[source]
         source: std::io::Error,
     },
 }
 
 impl StoreError {
-    /// Says whether the directory must be dropped and fetched again.
+    /// Returns whether the directory must be dropped and fetched again.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Damaged { .. })
     }
 
-    /// Says when another try makes sense.
+    /// Returns when to retry.
     pub fn retry(&self) -> Retry {
         match self {
             Self::Damaged { .. } | Self::UnknownCommit { .. } | Self::Io { .. } => {
@@ -268,7 +260,7 @@ impl StoreError {
     }
 }
 
-/// An edit that would silently destroy or follow something. Nothing was written.
+/// An edit that would overwrite another kind of entry or follow a link. Nothing was written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EditRefusal {
     /// The path is, or leads through, a symbolic link.
@@ -283,13 +275,13 @@ pub enum EditRefusal {
         /// The path of the edit.
         path: RepoPath,
     },
-    /// A file stands where the path needs a folder.
+    /// A parent directory of the path is a file.
     #[error("{path} needs a folder where a file stands")]
     FileInTheWay {
         /// The path of the edit.
         path: RepoPath,
     },
-    /// A folder stands where the path needs a file.
+    /// The path is a directory.
     #[error("{path} is a folder, not a file")]
     IsFolder {
         /// The path of the edit.

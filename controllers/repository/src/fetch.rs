@@ -1,9 +1,8 @@
-//! Brings commits of a remote into a store.
+//! Fetches commits from a remote into a store.
 //!
-//! What is asked for is always one commit by its id, and at most one commit is offered as known. If the
-//! server knows it too, what lies between is sent. That can be a whole history: after a forced push, or after the merge
-//! of a branch that is older than our first fetch. So catching up has a bound, beyond which the commit comes without
-//! its history, as it does at first.
+//! A fetch wants one commit by id and offers at most one as known. The commits between them can be a whole history,
+//! after a force push or the merge of an old branch. Incremental fetches therefore have a size limit, beyond which
+//! the commit is fetched without history.
 
 use std::io::Read as _;
 use std::num::NonZeroU32;
@@ -21,26 +20,26 @@ use crate::error::RemoteError;
 use crate::session::{Protocol, Service, Session, Transport};
 use crate::store::{Store, object_id};
 
-/// The most bytes of history that are fetched to find a commit in it. More than catching up may take, because there is no
-/// cheaper way to the answer.
+/// The size limit when deepening history to search for a commit. It is higher than for incremental fetches because
+/// there is no fallback.
 const SEARCHED_BYTES: u64 = 256 << 20;
 
 /// How much of the history of a commit is asked for.
 #[derive(Debug, Clone, Copy)]
 enum Extent {
-    /// None.
+    /// No history.
     Alone,
     /// All that came since a commit of the store.
     Since(ObjectId),
-    /// So many generations, of which the store has the first.
+    /// This many generations, starting at a commit of the store.
     Depth(NonZeroU32),
 }
 
-/// How a fetch ended in which nothing failed.
+/// The result of a fetch that did not fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fetched {
     All,
-    /// The server does not know what we build on, or the history is more than is taken.
+    /// The server does not have our base, or the history exceeds the limit.
     Nothing,
 }
 
@@ -54,7 +53,7 @@ pub(crate) fn fetch(
     if store.has(tip)? {
         return Ok(());
     }
-    // What comes may be described by what we told the server that we have.
+    // The pack may contain deltas against objects that we advertised, so those must be on disk.
     store.write_accepted()?;
     let known = match known.cloned().or_else(|| store.remembered()) {
         Some(known) if store.has(&known)? => Some(known),
@@ -64,7 +63,7 @@ pub(crate) fn fetch(
         Some(known) => receive(transport, store, tip, Extent::Since(object_id(&known)?)),
         None => Ok(Fetched::Nothing),
     };
-    // This call has had its time. The next one must not ask for the same again.
+    // After a timeout, the next fetch must skip the history.
     store.is_far_behind |= matches!(caught_up, Err(RemoteError::TimedOut { .. }));
     if caught_up? == Fetched::Nothing {
         receive(transport, store, tip, Extent::Alone)?;
@@ -79,7 +78,7 @@ pub(crate) fn fetch(
     Ok(())
 }
 
-/// Fetches the history of a commit of the store to a depth, unless that is more than is taken.
+/// Deepens the history of a commit in the store, unless that exceeds the size limit.
 pub(crate) fn deepen(
     transport: &mut impl Transport,
     store: &mut Store,
@@ -126,14 +125,14 @@ fn receive(
     }
 }
 
-/// Speaks the protocol. `room` is how many bytes of objects are taken, and then how many are left of that.
+/// Runs the fetch protocol. `room` is the remaining byte budget for objects, and is updated.
 fn converse(
     mut transport: Box<dyn GixTransport>,
     store: &Store,
     wanted: &mut Wanted,
     room: &mut u64,
 ) -> gix::Result<()> {
-    // Without an answer of ours gix would ask the credential programs of the machine.
+    // Without this, gix would call the machine's credential helpers.
     let no_credential = |_| Ok(None);
     let mut handshake = gix::protocol::handshake(
         &mut transport,
@@ -176,12 +175,12 @@ fn converse(
     Ok(())
 }
 
-/// How the fetch names us to the server.
+/// The agent string sent to the server.
 const AGENT: &str = concat!("gitops-reverser/", env!("CARGO_PKG_VERSION"));
 
-/// Drops what must not be echoed to a server of the old protocol. gix asks for everything that is
-/// offered: with `deepen-relative` a depth of 1 counts from a boundary that a new store does not have, so
-/// that all history comes; `no-done` would start the objects before we have judged the answer.
+/// Removes capabilities that gix would otherwise echo to a protocol 0 server. With `deepen-relative`, depth 1
+/// counts from a boundary that a new store lacks, so all history would be sent. With `no-done`, the pack would
+/// start before we have checked the negotiation.
 fn without_pitfalls(offered: &Capabilities) -> gix::Result<Capabilities> {
     let mut line = vec![0];
     for capability in offered.iter() {
@@ -204,7 +203,7 @@ fn without_pitfalls(offered: &Capabilities) -> gix::Result<Capabilities> {
 struct Wanted {
     tip: ObjectId,
     extent: Extent,
-    /// Whether the server said that it does not know what was offered.
+    /// Whether the server reported that it lacks the offered commit.
     is_unknown: bool,
 }
 

@@ -1,18 +1,16 @@
-//! Everything this product knows about Git: remotes over HTTP(S) and SSH, and a local object store without
-//! a worktree.
+//! Git access: remotes over HTTP(S) and SSH, and a local object store without a worktree.
 //!
-//! One branch is served by one [`Store`] (a bare directory, a cache that may be dropped at any time), one
-//! [`Remote`] (the only thing that opens connections) and, while writes wait for publication, one
-//! [`Attempt`] (commits that exist in memory only). The calls block: run them where blocking is allowed.
+//! Each branch uses a [`Store`] (a bare cache that can be deleted at any time), a [`Remote`] (which opens all
+//! connections) and, while writes are pending, an [`Attempt`] (in-memory commits). All calls block.
 //!
-//! It deliberately does not decide when to fetch, what to write, or when to try again; outcomes and
-//! errors are typed so that the caller can. It never starts another program, and it reads no
-//! configuration file of the machine it runs on.
+//! The caller decides when to fetch, what to write and when to retry, using the typed outcomes and errors. The
+//! crate starts no other program and reads no Git or SSH configuration from the machine.
 //!
-//! Reading order: [`endpoint`], [`credential`] and [`host_keys`] (how a host is reached), [`advertisement`]
-//! (what it says), [`remote`] (what may be asked of it and how that ends), `wire` (the protocol without
-//! I/O), `session`, `http` and `ssh` (what carries it), `text` and `redactor` (what may be shown of a server's
-//! words), `ls_remote`, `fetch` and `push` (the sessions), then [`store`], [`snapshot`], [`sign`] and [`attempt`].
+//! - Connection settings: [`endpoint`], [`credential`], [`host_keys`].
+//! - Remote operations: [`remote`] and [`advertisement`], implemented by `ls_remote`, `fetch` and `push`.
+//! - Protocol and transports: `wire`, `session`, `http`, `ssh`.
+//! - Sanitizing server messages: `text`, `redactor`.
+//! - Local objects: [`store`], [`snapshot`], [`attempt`], [`sign`].
 
 pub mod advertisement;
 pub mod attempt;

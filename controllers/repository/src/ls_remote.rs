@@ -1,4 +1,4 @@
-//! Asks a remote what it has.
+//! Reads the ref advertisement of a remote.
 
 use crate::advertisement::{Advertisement, ObjectFormat};
 use crate::endpoint::Limits;
@@ -7,7 +7,7 @@ use crate::session::{Answer, Protocol, Service, Session, Transport, refs_error};
 use crate::wire::packet;
 use crate::wire::refs::{self, Capabilities, Greeting};
 
-/// Reads the branches and `HEAD` as a reader sees them.
+/// Reads the branches and `HEAD` through `upload-pack`.
 pub(crate) fn ls_remote(transport: &mut impl Transport) -> Result<Advertisement, RemoteError> {
     let limits = transport.limits();
     let service = Service::UploadPack;
@@ -23,8 +23,8 @@ pub(crate) fn ls_remote(transport: &mut impl Transport) -> Result<Advertisement,
     }
 }
 
-/// Asks a protocol 2 server for its refs: the branches and `HEAD`, and when it has no branch, for all refs,
-/// because then it matters whether it has any.
+/// Runs protocol 2 `ls-refs` for the branches and `HEAD`. If there are no branches, lists all refs to find out
+/// whether the repository is empty.
 fn list_refs(
     session: &mut impl Session,
     capabilities: &Capabilities,

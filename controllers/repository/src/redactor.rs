@@ -1,7 +1,7 @@
-//! Keeps our own credential out of what a server says: a hook may print what it was called with.
+//! Redacts our credential from server messages, since a hook may print its input.
 //!
-//! [`text`](crate::text) recognises what looks like a credential; here the one is known that was sent, in each form
-//! that a server may repeat it in. A text may have been cut or changed before, so parts of it are hidden too.
+//! [`text`](crate::text) hides anything that looks like a credential. This module hides the one that was sent, in
+//! every encoding that a server may echo. Messages may be truncated, so substrings are hidden too.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -15,9 +15,9 @@ use crate::text::HIDDEN;
 
 /// A shorter password would be found in the middle of words.
 const SHORTEST: usize = 4;
-/// A part of a longer one is hidden from this length on.
+/// The minimum length of a substring that is hidden.
 const PART: usize = 6;
-/// What a URL cannot hold as it is.
+/// The characters that are percent-encoded in a URL.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
@@ -27,14 +27,14 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
 /// Hides nothing.
 pub(crate) static NOTHING: Redactor = Redactor { forms: Vec::new() };
 
-/// What must not be shown of what a server says.
+/// The strings to redact from server messages.
 #[derive(Debug, Clone)]
 pub(crate) struct Redactor {
     forms: Vec<Secret<String>>,
 }
 
 impl Redactor {
-    /// Hides what goes over the wire of a credential. Of an SSH key nothing does.
+    /// Creates a redactor for the transmitted parts of a credential. An SSH key has none.
     pub(crate) fn over(credential: &Credential) -> Self {
         let mut forms = Vec::new();
         let mut hide = |secret: &str| {
@@ -56,7 +56,7 @@ impl Redactor {
         }
     }
 
-    /// Hides it in the texts of an error.
+    /// Redacts the messages in an error.
     pub(crate) fn error(&self, mut error: RemoteError) -> RemoteError {
         if let Some(text) = error.text_of_the_server() {
             *text = self.hide(text);
@@ -64,7 +64,7 @@ impl Redactor {
         error
     }
 
-    /// Hides it in what a push came to.
+    /// Redacts the messages in a push outcome.
     pub(crate) fn push(&self, outcome: PushOutcome) -> PushOutcome {
         match outcome {
             PushOutcome::Refused { text } => PushOutcome::Refused {
@@ -80,7 +80,7 @@ impl Redactor {
         }
     }
 
-    /// Hides every form, and every part of one that is long enough to tell something.
+    /// Replaces every encoding of the credential, and every long enough substring of one.
     fn hide(&self, text: &str) -> String {
         let (mut shown, mut rest) = (String::with_capacity(text.len()), text);
         while let Some(next) = rest.chars().next() {
@@ -90,7 +90,7 @@ impl Redactor {
                 shown.push(next);
                 rest = &rest[next.len_utf8()..];
             } else {
-                // Parts that touch are one.
+                // Adjacent matches share one placeholder.
                 if !shown.ends_with(HIDDEN) {
                     shown.push_str(HIDDEN);
                 }
@@ -101,7 +101,7 @@ impl Redactor {
     }
 }
 
-/// Returns how much of a text's beginning is a form, or a part of one. Hexadecimal digits have two cases.
+/// Returns the length of the match at the start of the text. Hexadecimal digits match in either case.
 fn hidden_at(text: &str, form: &str) -> usize {
     let wanted = PART.min(form.len());
     let starts = form.char_indices().map(|(start, _)| &form[start..]);

@@ -1,4 +1,4 @@
-//! What may be asked of a remote, and how a push can end.
+//! The operations on a remote, and the outcomes of a push.
 
 use std::num::NonZeroU32;
 use std::time::Instant;
@@ -13,13 +13,12 @@ use crate::session::Transport;
 use crate::store::Store;
 use crate::{fetch, ls_remote};
 
-/// A Git repository elsewhere. Every call is one conversation: it blocks, it is bounded in time, and it
-/// leaves nothing behind.
+/// A remote Git repository. Each call is one blocking session with a timeout.
 pub trait Remote: Send {
-    /// Reads the branches and `HEAD` as a reader sees them.
+    /// Reads the branches and `HEAD` through `upload-pack`.
     ///
     /// # Errors
-    /// Fails when the remote cannot be read.
+    /// Fails if the remote cannot be read.
     fn ls_remote(&mut self) -> Result<Advertisement, RemoteError>;
 
     /// Opens a push session and closes it again, which proves that the credential may push.
@@ -28,12 +27,12 @@ pub trait Remote: Send {
     /// Fails when the session cannot be opened.
     fn prove_push(&mut self) -> Result<Advertisement, RemoteError>;
 
-    /// Brings `tip` into the store. `known` is a commit that the store already has and that the remote
-    /// probably has too: then only what lies between is fetched. Otherwise, and where that is more than
-    /// [`max_history_bytes`](crate::Limits::max_history_bytes), `tip` comes without its history.
+    /// Fetches `tip` into the store. `known` is a commit in the store that the remote probably has too; only the
+    /// commits since then are fetched. Without it, or beyond
+    /// [`max_history_bytes`](crate::Limits::max_history_bytes), `tip` is fetched without history.
     ///
     /// # Errors
-    /// Fails when the commit cannot be fetched; the store is then as it was.
+    /// Fails if the commit cannot be fetched. The store is then unchanged.
     fn fetch(
         &mut self,
         store: &mut Store,
@@ -41,8 +40,8 @@ pub trait Remote: Send {
         known: Option<&CommitId>,
     ) -> Result<(), RemoteError>;
 
-    /// Brings the history of `tip`, which the store has, to `depth` generations. Brings nothing where that is more than
-    /// 256 MiB.
+    /// Deepens the history of `tip`, which is in the store, to `depth` commits. Does nothing if that exceeds 256
+    /// MiB.
     ///
     /// # Errors
     /// Fails as [`fetch`](Self::fetch) does.
@@ -53,11 +52,11 @@ pub trait Remote: Send {
         depth: NonZeroU32,
     ) -> Result<(), RemoteError>;
 
-    /// Moves one branch to a new commit if it is where we believe it to be.
+    /// Updates one branch if it is at the expected commit.
     fn push(&mut self, request: &PushRequest) -> PushOutcome;
 
-    /// Has later calls end by a moment as well, but each with at least ten seconds of its own; `None` takes that back. A
-    /// fetch that has nothing to build on has its own time. A remote without limits takes no notice.
+    /// Sets or clears a deadline for later calls. Each call still gets at least ten seconds, and a first fetch
+    /// keeps its own timeout. A remote without limits ignores it.
     fn end_by(&mut self, moment: Option<Instant>) {
         let _ = moment;
     }
@@ -102,24 +101,24 @@ impl<T: Transport + Send> Remote for T {
     }
 }
 
-/// One branch, from where to where. The same request may be sent again: the comparison makes that harmless.
+/// A compare-and-swap update of one branch. It is safe to send twice.
 #[derive(Debug, Clone)]
 pub struct PushRequest {
     /// The branch to move or create.
     pub branch: BranchName,
-    /// Where the branch must be now; `None` creates it.
+    /// The expected tip; `None` creates the branch.
     pub expected: Option<CommitId>,
-    /// Where it shall be.
+    /// The new tip.
     pub new: CommitId,
     /// The objects that the remote does not have.
     pub pack: Pack,
-    /// Another branch that must still be where it was: the parent of a new branch.
+    /// The parent of a new branch, and the commit that it must still be at.
     pub parent_check: Option<(BranchName, CommitId)>,
     /// Whether the repository must have no refs at all: a first commit without a parent.
     pub must_be_empty: bool,
 }
 
-/// How a push ended.
+/// The outcome of a push.
 #[derive(Debug)]
 pub enum PushOutcome {
     /// The branch is at our commit.
@@ -127,28 +126,28 @@ pub enum PushOutcome {
         /// Our commit.
         tip: CommitId,
     },
-    /// The branch, its parent or the emptiness of the repository is not what the request expects. Our
-    /// commit did not land.
+    /// A precondition failed: the branch or its parent moved, or the repository is no longer empty. Our commit did
+    /// not land.
     Moved {
-        /// Where the branch is.
+        /// The current tip.
         now: Option<CommitId>,
-        /// Everything the server said.
+        /// The server's advertisement.
         advertisement: Advertisement,
     },
-    /// The server does not let this branch be moved (a hook, a protected branch). It is where it was.
+    /// A hook or branch protection rejected the update. The branch is unchanged.
     Refused {
-        /// The server's words.
+        /// The server's message.
         text: String,
     },
     /// Our commit did not land, and the same request may be sent again later.
     Transient(RemoteError),
-    /// The commit was sent, and what became of it is not known: only looking can tell.
+    /// The commit was sent but the result is unknown. Only reading the remote can resolve it.
     Ambiguous {
         /// The commit that was sent.
         sent: CommitId,
         /// Why the answer is missing.
         cause: RemoteError,
     },
-    /// No session could be opened, or the server turned the whole request away. Our commit did not land.
+    /// No session could be opened, or the server rejected the whole request. Our commit did not land.
     Failed(RemoteError),
 }

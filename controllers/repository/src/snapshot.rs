@@ -1,10 +1,8 @@
-//! Immutable reads of one commit, each seen from one folder of it.
+//! Immutable snapshots of a commit's tree.
 //!
-//! A commit is read as a whole, because what counts for a folder may stand outside of it: a base that it builds on,
-//! a kustomization that reads a file of it, a configuration of SOPS above it. A snapshot shares every directory with
-//! an earlier one that has the same id, so its cost follows what changed and not what there is, and a second folder
-//! of the same commit costs nothing. It holds no content; the store or the attempt that it came from is asked for
-//! that.
+//! A snapshot covers the whole commit, because a folder may depend on files outside it, such as a kustomize base or
+//! a SOPS configuration. It shares unchanged directories with earlier snapshots, so its cost is proportional to the
+//! change. File content is read on demand from the store or attempt.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -20,17 +18,16 @@ use model::{
 use crate::error::StoreError;
 use crate::store::{Derivation, Objects};
 
-/// The deepest nesting that is read, far above what people make and below what a stack holds.
+/// The maximum directory depth, which keeps the recursion within the stack.
 const DEEPEST: usize = 128;
-/// How many roots are kept for comparing with the next: what is published, what waits for publication, and a few
-/// that a replay goes through again.
+/// The number of cached root trees: the published one, the pending one, and a few for replays.
 const KEPT: usize = 4;
 
-/// The id of a tree, by which two equal folders are recognised.
+/// The object id of a tree.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TreeId(String);
 
-/// One commit, seen from one folder. Shared, never changed.
+/// An immutable view of one commit for one folder.
 #[derive(Clone)]
 pub struct TreeSnapshot {
     /// The commit. `None` is the state before a first commit.
@@ -39,12 +36,12 @@ pub struct TreeSnapshot {
     pub tree: Option<TreeId>,
     /// The entries of the whole commit, inside and outside of the folder.
     pub files: Files,
-    /// How many entries of the folder have a name that no path of ours can hold, or are nested too deep. They are
-    /// in the commit and stay there; nothing of ours reads them.
+    /// The number of entries in the folder that are skipped for an invalid name or excessive depth. They stay in
+    /// the commit.
     pub left_out: usize,
 }
 
-/// The roots that were asked for last, newest last.
+/// The most recently used root trees, newest last.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Snapshots(VecDeque<Arc<Directory>>);
 
@@ -97,7 +94,7 @@ impl Snapshots {
         })
     }
 
-    /// Reads a root, or finds it among those that were read before.
+    /// Reads a root tree, or returns it from the cache.
     fn root(&mut self, objects: &Objects, id: ObjectId) -> Result<Arc<Directory>, StoreError> {
         let wanted = Some(ContentId::new(id.as_bytes()));
         let known = self.0.iter().position(|root| root.id == wanted);
@@ -119,7 +116,7 @@ fn tree_id(directory: &Directory) -> Option<TreeId> {
     Some(TreeId(id.to_string()))
 }
 
-/// Refuses a folder whose own path leads through something that is no folder, or deeper than is read.
+/// Rejects a folder path that passes through a non-directory or exceeds the depth limit.
 fn check_way(files: &Files, folder: &FolderPath) -> Result<(), StoreError> {
     let depth = folder.as_repo_path().map_or(0, |path| path.parts().count());
     let mut is_blocked = depth > DEEPEST;
@@ -135,7 +132,7 @@ fn check_way(files: &Files, folder: &FolderPath) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Reads a folder, or takes the one before where it is the same.
+/// Reads a directory, reusing the previous one if its id is unchanged.
 fn directory(
     objects: &Objects,
     id: ObjectId,
@@ -158,7 +155,7 @@ fn directory(
         unusable: Vec::new(),
     };
     let nodes = match (before, objects.derivation(&id)) {
-        // What was left out is only counted, so a change cannot tell what becomes of it.
+        // Skipped entries are only counted, so they cannot be updated incrementally.
         (Some(before), Some(made))
             if before.id == Some(ContentId::new(made.base.as_bytes())) && before.left_out == 0 =>
         {
@@ -174,13 +171,13 @@ fn directory(
     }))
 }
 
-/// One folder while it is read.
+/// The state of reading one directory.
 struct Reading<'a> {
     objects: &'a Objects,
     prefix: &'a str,
     /// How many levels below it are still read.
     depth: usize,
-    /// What it held in an earlier commit.
+    /// Its entries in an earlier commit.
     before: Option<&'a Nodes>,
     left_out: usize,
     unusable: Vec<Unusable>,
@@ -242,7 +239,7 @@ impl Reading<'_> {
     }
 }
 
-/// Notes an entry that no path of ours can hold, or what lies below it.
+/// Records an entry with an invalid name, or the entries below it.
 fn unusable(
     objects: &Objects,
     (kind, id): (EntryKind, ObjectId),
@@ -267,7 +264,7 @@ fn unusable(
     Ok(())
 }
 
-/// Returns what stands under a name that is no folder.
+/// Converts an entry that is not a directory.
 fn file_entry(kind: EntryKind, id: &ObjectId) -> FileEntry {
     match kind {
         EntryKind::Link => FileEntry::Symlink,
@@ -279,10 +276,10 @@ fn file_entry(kind: EntryKind, id: &ObjectId) -> FileEntry {
     }
 }
 
-/// Returns a name of a folder with what stood there before.
+/// Validates an entry name and returns it with the previous entry.
 ///
 /// # Errors
-/// Returns the rule that keeps every path of ours from holding it.
+/// Returns the path rule that the name violates.
 fn named<'a>(
     name: &[u8],
     prefix: &str,
@@ -308,7 +305,7 @@ fn joined(prefix: &str, name: &str) -> String {
     }
 }
 
-/// Reads the content of a file for whoever plans.
+/// Reads the content of a file for the planner.
 pub(crate) fn content(objects: &Objects, id: &ContentId) -> Result<Content, ReadError> {
     let read = || {
         let id = ObjectId::try_from(id.as_bytes())

@@ -1,13 +1,13 @@
-//! Makes words of a server fit to be shown to a person.
+//! Sanitizes server messages for display.
 
-/// The most characters of a server's words that reach a message.
+/// The maximum length of a displayed server message, in characters.
 const LONGEST: usize = 512;
 
 /// What hosts and Git itself write before each line of an explanation.
 const LABELS: [&str; 3] = ["remote:", "error:", "Gitea:"];
-/// What stands in place of a secret.
+/// The placeholder for a secret.
 pub(crate) const HIDDEN: &str = "***";
-/// How the tokens of well-known hosts begin.
+/// Token prefixes of well-known hosts.
 const TOKENS: [&str; 14] = [
     "ghp_",
     "gho_",
@@ -24,12 +24,11 @@ const TOKENS: [&str; 14] = [
     "ATBB",
     "glptt-",
 ];
-/// A credential after `Bearer` or `Basic` is at least that long; a word of people is shorter.
+/// The minimum length of a credential after `Bearer` or `Basic`. Shorter strings are ordinary words.
 const SHORTEST_CREDENTIAL: usize = 16;
 
-/// Returns one short line: control characters become spaces, runs of space shrink to one, escape
-/// sequences of a terminal lose their power, and a long text is cut in the middle of nothing but itself. What looks like
-/// a credential is hidden: a hook may print the address that it was called with.
+/// Returns one truncated line, with control characters replaced and whitespace collapsed. Anything that looks like
+/// a credential is hidden, since a hook may print its URL.
 pub(crate) fn shown(bytes: &[u8]) -> String {
     let lossy = String::from_utf8_lossy(bytes);
     let mut line = String::new();
@@ -58,8 +57,7 @@ pub(crate) fn shown(bytes: &[u8]) -> String {
     format!("{}…", cut.trim_end())
 }
 
-/// Returns what a service says to people as such a line, without the frame that many hosts draw around it: labels at
-/// the beginning of lines, and lines of nothing but signs.
+/// Sanitizes a multi-line server message and strips line prefixes and decorative lines.
 pub(crate) fn spoken(bytes: &[u8]) -> String {
     let lossy = String::from_utf8_lossy(bytes);
     let lines: Vec<&str> = lossy
@@ -70,7 +68,7 @@ pub(crate) fn spoken(bytes: &[u8]) -> String {
     shown(lines.join("\n").as_bytes())
 }
 
-/// Takes the labels away that say who speaks and not what is said.
+/// Strips prefixes such as `remote:`.
 fn without_label(line: &str) -> &str {
     let mut rest = line.trim();
     while let Some(shorter) = LABELS.iter().find_map(|label| rest.strip_prefix(label)) {
@@ -79,7 +77,7 @@ fn without_label(line: &str) -> &str {
     rest
 }
 
-/// Says whether a word is what follows the name of a scheme in an `Authorization` header.
+/// Returns whether a word looks like the credential of an `Authorization` header.
 fn is_credential(before: &str, word: &str) -> bool {
     let is_no_letter = |c: char| !c.is_ascii_alphabetic();
     let scheme = before.trim_end_matches(is_no_letter);
@@ -116,7 +114,7 @@ fn without_secrets(word: &str) -> String {
     shown
 }
 
-/// Finds a token: its beginning, and at least as many characters more.
+/// Finds a known token prefix followed by at least as many characters again.
 fn token_in(text: &str, prefix: &str) -> Option<(usize, usize)> {
     let is_of_token = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     text.match_indices(prefix).find_map(|(start, _)| {

@@ -1,6 +1,6 @@
 //! One encrypted value: `ENC[AES256_GCM,data:…,iv:…,tag:…,type:…]`.
 //!
-//! The initialisation vector has 32 bytes, as the real tool's has. Additional data binds the value to its place.
+//! The IV has 32 bytes, as in sops. The additional data binds the value to its path.
 
 use aes_gcm::AesGcm;
 use aes_gcm::aead::consts::U32;
@@ -42,12 +42,12 @@ impl DataKey {
     }
 }
 
-/// Says whether a text has the form of an encrypted value.
+/// Returns whether a text has the form of an encrypted value.
 pub(crate) fn is_ciphertext(text: &str) -> bool {
     Parts::read(text).is_some()
 }
 
-/// Encrypts a value. An empty text stays empty, as with the real tool.
+/// Encrypts a value. An empty text stays empty, as with sops.
 pub(crate) fn encrypt(
     key: &DataKey,
     value: &Scalar,
@@ -77,8 +77,8 @@ pub(crate) fn encrypt(
     )
 }
 
-/// Makes the initialisation vector. Value and place go in beside the random bytes, so two values never share one
-/// under the same key, even if the source of randomness repeats itself.
+/// Derives the IV from random bytes, the value and its path, so that two values never share an IV even if the
+/// random source repeats.
 fn initialisation_vector(
     key: &DataKey,
     plain: &[u8],
@@ -94,7 +94,7 @@ fn initialisation_vector(
     hash.finalize().into_bytes().into()
 }
 
-/// Decrypts a value. None if the text has another form, the key or the place is another one, or a byte differs.
+/// Decrypts a value. Returns `None` if it is malformed, was modified, or belongs to another key or path.
 pub(crate) fn decrypt(key: &DataKey, text: &str, additional: &str) -> Option<Scalar> {
     if text.is_empty() {
         return Some(Scalar::text(""));
@@ -115,7 +115,7 @@ pub(crate) fn decrypt(key: &DataKey, text: &str, additional: &str) -> Option<Sca
     Scalar::read(parts.kind, &plain)
 }
 
-/// Says whether the text is a comment that the real tool encrypted.
+/// Returns whether the text is a comment that sops encrypted.
 pub(crate) fn is_comment(text: &str) -> bool {
     Parts::read(text).is_some_and(|parts| parts.kind == "comment")
 }

@@ -1,4 +1,4 @@
-//! A sealed document, read and opened.
+//! Parses and decrypts SOPS documents.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use crate::rule::{Rule, RuleError};
 use crate::scalar::Scalar;
 use crate::tree::{Node, Path, mapping_to_json};
 
-/// A document with a `sops` block, as it stands in a file. What is encrypted in it is closed.
+/// A parsed document with a `sops` block. Its values are still encrypted.
 #[derive(Clone)]
 pub struct EncryptedDocument {
     pub(crate) text: String,
@@ -25,7 +25,7 @@ pub struct EncryptedDocument {
     pub(crate) metadata: Metadata,
 }
 
-/// A file that is no sealed document that can be kept.
+/// A file that is not a supported SOPS document.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// The text is not one plain YAML document.
@@ -39,34 +39,34 @@ pub enum ReadError {
     Metadata(#[from] MetadataError),
 }
 
-/// A sealed document that cannot be opened. Paths are keys, which are no secret; values are never shown.
+/// A decryption failure. It contains key paths, never values.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// None of the private keys belongs to a recipient of the document.
     #[error("no private key at hand opens the document")]
     NoIdentity,
-    /// A private key fits, and what it opens is damaged.
+    /// A private key matches, but the wrapped data key is damaged.
     #[error("the encrypted data key of the document is damaged")]
     KeyDamaged,
     /// A value that must be encrypted is not.
     #[error("{path} is not encrypted, although the rule of the file says so")]
     NotEncrypted {
-        /// The keys on the way to the value.
+        /// The path of the value.
         path: String,
     },
     /// A value does not decrypt: it was changed, moved or belongs to another data key.
     #[error("{path} does not decrypt: it was changed without sops, or moved")]
     ValueDamaged {
-        /// The keys on the way to the value.
+        /// The path of the value.
         path: String,
     },
-    /// The message authentication code is another one.
+    /// The MAC does not match.
     #[error("the message authentication code does not fit: the file was changed without sops")]
     MacMismatch,
 }
 
 impl ReadError {
-    /// Says what a person can do next.
+    /// Returns the remedy for the user.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Syntax(_) | Self::NoMapping => {
@@ -84,7 +84,7 @@ impl ReadError {
 }
 
 impl OpenError {
-    /// Says what a person can do next.
+    /// Returns the remedy for the user.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NoIdentity => "give the target a private key of one of the file's recipients",
@@ -97,10 +97,10 @@ impl OpenError {
 }
 
 impl EncryptedDocument {
-    /// Reads a file that holds one sealed document.
+    /// Parses a file with one SOPS document.
     ///
     /// # Errors
-    /// Returns why the document cannot be kept: it is no plain YAML, or its block needs what is not supported.
+    /// Fails if the file is not plain YAML or its `sops` block uses an unsupported feature.
     pub fn read(text: &str) -> Result<Self, ReadError> {
         let Node::Mapping(mut entries) = read(text, Anchors::Refused)? else {
             return Err(ReadError::NoMapping);
@@ -116,15 +116,15 @@ impl EncryptedDocument {
         })
     }
 
-    /// Returns the recipients that the document is sealed for, as they are written.
+    /// Returns the recipients that the document is encrypted for, as they are written.
     pub fn recipients(&self) -> impl Iterator<Item = &str> {
         self.metadata.keys.iter().map(|key| key.recipient.as_str())
     }
 
-    /// Opens the document and verifies its message authentication code.
+    /// Decrypts the document and verifies its MAC.
     ///
     /// # Errors
-    /// Returns [`OpenError::NoIdentity`] if no key fits, and what is damaged otherwise.
+    /// Returns [`OpenError::NoIdentity`] if no key matches, or the part that is damaged.
     pub fn open(&self, identities: &Identities) -> Result<OpenDocument<'_>, OpenError> {
         let key = unwrap(&self.metadata.keys, identities).map_err(|error| match error {
             Unwrap::NoIdentity => OpenError::NoIdentity,
@@ -178,7 +178,7 @@ impl EncryptedDocument {
         })
     }
 
-    /// Judges by the fingerprint, without a private key, whether the document holds what is wanted.
+    /// Compares the document with an object by its fingerprint, without a private key.
     pub fn fingerprint_match(
         &self,
         id: &ResourceId,
@@ -198,14 +198,14 @@ impl EncryptedDocument {
         judged
     }
 
-    /// Says, without any key, whether the encrypted values are those that were written together, as far as the file
-    /// tells: one that the real tool wrote tells nothing.
+    /// Checks without a key that the encrypted values were written together. A file last written by sops has no
+    /// fingerprint to check.
     pub fn is_whole(&self) -> bool {
         let fingerprint = self.metadata.fingerprint.as_deref();
         fingerprint.is_none_or(|text| fingerprint::is_of(text, &self.ciphertext()))
     }
 
-    /// Says whether everything that can be seen is as wanted: the keys, what is clear, what is empty.
+    /// Returns whether the visible parts match the object: keys, plaintext values and empty values.
     fn looks_like(&self, wanted: &Map<String, Value>) -> bool {
         let Node::Mapping(entries) = &self.root else {
             return false;
@@ -226,8 +226,8 @@ impl EncryptedDocument {
     }
 }
 
-/// Drops the comments of list items. Where it encrypts a list, the real tool writes each of them as an item of its
-/// own, which is no value and which its authentication code does not cover.
+/// Drops the comments of list items. sops encrypts each as an extra item, which is not a value and is not covered
+/// by the MAC.
 fn drop_comments(node: &mut Node, rule: &Rule, path: &mut Path) {
     match node {
         Node::Null | Node::Scalar(_) => {}
@@ -263,7 +263,7 @@ impl fmt::Debug for EncryptedDocument {
     }
 }
 
-/// A sealed document whose private key is at hand.
+/// A decrypted document with its data key.
 pub struct OpenDocument<'a> {
     pub(crate) document: &'a EncryptedDocument,
     pub(crate) key: DataKey,
@@ -277,10 +277,10 @@ impl OpenDocument<'_> {
         &self.plaintext
     }
 
-    /// Checks that the rule of the file encrypts everything sensitive that the document holds (D22b).
+    /// Checks that the file's rule encrypts every sensitive value.
     ///
     /// # Errors
-    /// Returns what the rule leaves in clear, or hides although it must be readable.
+    /// Returns a path that the rule leaves in plaintext, or encrypts although it must stay readable.
     pub fn check_rule(&self, id: &ResourceId) -> Result<(), RuleError> {
         let rule = &self.document.metadata.rule;
         rule.check(&id.type_id, self.plaintext.expose())
@@ -293,14 +293,14 @@ impl fmt::Debug for OpenDocument<'_> {
     }
 }
 
-/// What decrypting yields.
+/// The result of decrypting a document.
 pub(crate) struct Decrypted {
     pub(crate) plaintext: Plaintext,
     pub(crate) stash: Vec<Encrypted>,
     pub(crate) mac: String,
 }
 
-/// An encrypted value, its place and what it means.
+/// An encrypted value with its path and plaintext.
 #[derive(Clone)]
 pub(crate) struct Encrypted {
     pub(crate) place: String,
@@ -325,7 +325,7 @@ fn open_value(key: &DataKey, path: &Path, scalar: &Scalar) -> Result<(String, Sc
     }
 }
 
-/// Hashes values in the order of the file, as the real tool does.
+/// Hashes values in the order of the file, as sops does.
 struct MacHasher {
     hash: Sha512,
     only_encrypted: bool,
@@ -335,7 +335,7 @@ impl MacHasher {
     fn new(only_encrypted: bool) -> Self {
         let mut hash = Sha512::new();
         if only_encrypted {
-            // The tool starts from a constant here, so that the two ways of hashing never agree.
+            // sops starts with a constant here, so that the two MAC modes never give the same hash.
             hash.update(Sha256::digest(b"sops"));
         }
         Self {

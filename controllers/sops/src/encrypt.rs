@@ -1,7 +1,7 @@
-//! Making sealed documents: new ones, and new states of old ones.
+//! Creates and updates encrypted documents.
 //!
-//! Every way ends in [`Encryptor::finish`]: the encrypted tree is laid out, the message authentication code is
-//! computed in the order that came out, and the final text is read back and opened before it counts as sealed.
+//! Every path ends in [`Encryptor::finish`], which formats the encrypted tree, computes the MAC in the resulting
+//! key order, and verifies the final text by parsing and decrypting it.
 
 use model::{Millis, ResourceId};
 use serde_json::{Map, Value};
@@ -21,44 +21,43 @@ use crate::scalar::Scalar;
 use crate::sops_config::Creation;
 use crate::tree::Path;
 
-/// Everything that sealing needs beside the object.
+/// The dependencies of encryption.
 pub struct Encryptor<'a> {
-    /// Writes the text.
+    /// Formats the YAML.
     pub layout: &'a dyn Layout,
-    /// Gives data keys, initialisation vectors and salts.
+    /// The source of data keys, IVs and salts.
     pub random: &'a mut dyn RandomSource,
-    /// The time that the file states as its last change, in milliseconds since 1970 UTC.
+    /// The `lastmodified` time, in Unix milliseconds.
     pub now: Millis,
-    /// Makes the fingerprint that tells, without a private key, whether a document must be written again. Without
-    /// it a document carries none.
+    /// The key for the fingerprint. Without it, documents get no fingerprint.
     pub fingerprint_key: Option<&'a FingerprintKey>,
 }
 
-/// An object that is not sealed. Nothing of its values is shown.
+/// An encryption failure. It never contains values.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncryptError {
     /// The rule of the file does not fit the object.
     #[error(transparent)]
     Rule(#[from] RuleError),
-    /// A recipient of the file cannot be encrypted for, and without a private key the whole file must be.
+    /// The file has an unsupported recipient, and without a private key it needs a new data key for all recipients.
     #[error(transparent)]
     Recipient(#[from] InvalidRecipient),
-    /// There is nobody to seal for.
+    /// There are no recipients.
     #[error("there is no recipient to encrypt for")]
     NoRecipients,
-    /// A value cannot stand in a SOPS file.
+    /// A number is outside the range that sops supports.
     #[error("{path} is a number beyond what sops can hold")]
     Number {
-        /// The keys on the way to the value.
+        /// The path of the value.
         path: String,
     },
-    /// The text that was laid out does not read back as what was sealed.
+    /// The formatted text failed verification.
     #[error("no text was found that reads back as the sealed object")]
     NotExpressible,
 }
 
 impl EncryptError {
-    /// Says what a person can do next.
+    /// Returns the remedy for the user.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Rule(rule) => rule.remedy(),
@@ -73,10 +72,10 @@ impl EncryptError {
 }
 
 impl Encryptor<'_> {
-    /// Seals an object into a document of its own.
+    /// Encrypts an object as a new document.
     ///
     /// # Errors
-    /// Returns why the object cannot be sealed; nothing of it is in the error.
+    /// Fails if the object cannot be encrypted. The error contains none of its values.
     pub fn new_document(
         &mut self,
         id: &ResourceId,
@@ -97,11 +96,11 @@ impl Encryptor<'_> {
         self.finish(unproved, None)
     }
 
-    /// Changes an opened document to a new state. None if it holds that state already. The data key, the
-    /// ciphertext of what stays, and the order and comments of the file are kept.
+    /// Updates a decrypted document, or returns `None` if it is up to date. The data key, unchanged ciphertext, key
+    /// order and comments are kept.
     ///
     /// # Errors
-    /// Returns why the object cannot be sealed; nothing of it is in the error.
+    /// Fails if the object cannot be encrypted. The error contains none of its values.
     pub fn change(
         &mut self,
         id: &ResourceId,
@@ -118,11 +117,11 @@ impl Encryptor<'_> {
         self.finish(unproved, Some(&open.document.text)).map(Some)
     }
 
-    /// Seals a new state into a document that cannot be opened: with a new data key for the recipients that the
-    /// document has, under the rule that it has. Order and comments of the file are kept.
+    /// Rewrites a document that cannot be decrypted, with a new data key. Its recipients, rule, key order and
+    /// comments are kept.
     ///
     /// # Errors
-    /// Returns why the object cannot be sealed; nothing of it is in the error.
+    /// Fails if the object cannot be encrypted. The error contains none of its values.
     pub fn rewrite(
         &mut self,
         id: &ResourceId,
@@ -189,7 +188,7 @@ impl Encryptor<'_> {
         })
     }
 
-    /// Lays out a document, in the place of an old text where that can be done.
+    /// Formats a document, by editing the old text where possible.
     fn finish(
         &mut self,
         unproved: Unproved<'_>,
@@ -208,7 +207,7 @@ impl Encryptor<'_> {
         mut unproved: Unproved<'_>,
         before: Option<&str>,
     ) -> Result<EncryptedBytes, EncryptError> {
-        // The code depends on the order of the file, so the first text is only there to find that order.
+        // The MAC depends on the key order in the file, so the first pass only determines that order.
         let unsigned = read_back(&unproved.text(self.layout, before)?)?;
         let decrypted = unsigned
             .decrypt(&unproved.key)
@@ -237,7 +236,7 @@ impl Encryptor<'_> {
     }
 }
 
-/// A document before it is text.
+/// An encrypted document that is not yet formatted and verified.
 #[derive(Clone)]
 struct Unproved<'a> {
     id: &'a ResourceId,
@@ -271,8 +270,8 @@ fn read_back(text: &str) -> Result<EncryptedDocument, EncryptError> {
     EncryptedDocument::read(text).map_err(|_| EncryptError::NotExpressible)
 }
 
-/// Proves that a text is the sealed form of the object: the block is the one that was meant, every value that the
-/// rule names is encrypted, the code fits, and what comes out is the object.
+/// Verifies that a text is the encrypted object: the `sops` block is as intended, every value under the rule is
+/// encrypted, the MAC matches, and it decrypts to the object.
 fn prove(unproved: &Unproved<'_>, text: &str) -> Result<(), EncryptError> {
     let document = read_back(text)?;
     let opened = document
@@ -287,7 +286,7 @@ fn prove(unproved: &Unproved<'_>, text: &str) -> Result<(), EncryptError> {
     }
 }
 
-/// Takes out the comments that the real tool encrypted: with another data key nobody can read them.
+/// Takes out the comments that sops encrypted: with another data key nobody can read them.
 fn without_encrypted_comments(text: &str) -> String {
     const START: &str = "#ENC[AES256_GCM,data:";
     text.split_inclusive('\n')

@@ -1,22 +1,22 @@
-//! The bytes of a sensitive document.
+//! The verified bytes of an encrypted document.
 
 use std::fmt;
 
-/// The text of a sealed document. Only this crate makes one, after it has read the text back and proved that
+/// The text of an encrypted document. Only this crate makes one, after it has read the text back and proved that
 /// nothing sensitive stands in it.
 ///
 /// ```compile_fail,E0423
-/// let sealed = sops::SealedBytes(b"password: hunter2".to_vec());
+/// let bytes = sops::EncryptedBytes(b"password: hunter2".to_vec());
 /// ```
 ///
 /// ```compile_fail,E0624
-/// let sealed = sops::SealedBytes::proved("password: hunter2".to_owned());
+/// let bytes = sops::EncryptedBytes::proved("password: hunter2".to_owned());
 /// ```
 #[derive(Clone, PartialEq, Eq)]
 pub struct EncryptedBytes(Vec<u8>);
 
 impl EncryptedBytes {
-    /// Takes a text that has been proved; see [`crate::encrypt`].
+    /// Wraps a verified text; see [`crate::encrypt`].
     pub(crate) fn proved(text: String) -> Self {
         Self(text.into_bytes())
     }

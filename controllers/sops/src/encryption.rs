@@ -1,4 +1,4 @@
-//! From an object to the same object with encrypted values.
+//! Encrypts the values of an object.
 
 use serde_json::{Map, Value};
 
@@ -9,7 +9,7 @@ use crate::rule::Rule;
 use crate::scalar::Scalar;
 use crate::tree::Path;
 
-/// A number that the real tool cannot hold.
+/// A number that sops cannot represent.
 pub(crate) struct OutOfRange {
     pub(crate) path: String,
 }
@@ -18,7 +18,7 @@ pub(crate) struct OutOfRange {
 pub(crate) struct Encryption<'a> {
     pub(crate) rule: &'a Rule,
     pub(crate) key: &'a DataKey,
-    /// What was encrypted before with the same key; each is used once.
+    /// Earlier ciphertexts under the same key. Each is reused at most once.
     pub(crate) stash: Vec<Encrypted>,
     pub(crate) random: &'a mut dyn RandomSource,
 }

@@ -1,11 +1,10 @@
-//! Knowing without a private key whether a sealed document still holds what is wanted.
+//! Detects without a private key whether an encrypted document is up to date.
 //!
-//! One extra key of the `sops` block holds a salt and an HMAC-SHA256 over the identity of the object, its
-//! canonical plaintext and the ciphertext beside it. Nobody without the key learns anything from it, not even
-//! that two documents hold the same. The ciphertext is covered so that a file put together from two versions,
-//! as merging does, is not taken for either of them. A plain hash of the ciphertext stands beside it: it tells such
-//! a file from one whose object has changed. The key is named by a tag of it, so that a key that was lost is not
-//! taken for an object that has changed.
+//! An extra key in the `sops` block stores a salt and an HMAC-SHA256 over the object's identity, its canonical
+//! plaintext and the ciphertext. Without the HMAC key it reveals nothing, not even that two documents are equal.
+//!
+//! Covering the ciphertext ensures that a merge of two versions matches neither. A plain hash of the ciphertext
+//! distinguishes such a merge from a changed object, and a tag of the key does the same for a lost key.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -24,7 +23,7 @@ const PREFIX: &str = "HMAC_SHA256,salt:";
 const DIGEST: &str = ",digest:";
 const KEY: &str = ",key:";
 const ENCRYPTED: &str = ",sealed:";
-/// What the tag of a key is made over.
+/// The input from which a key's tag is derived.
 const TAGGED: &[u8] = b"gitops-reverser fingerprint key";
 
 /// The key of the fingerprints, kept in a Secret of the operator's namespace. Never printed.
@@ -35,19 +34,19 @@ impl FingerprintKey {
     /// The number of random bytes that make a key.
     pub const BYTES: usize = 32;
 
-    /// Takes random bytes for a key. None if their number is another one.
+    /// Creates a key from random bytes; `None` if the length is wrong.
     pub fn new(bytes: &[u8]) -> Option<Self> {
         bytes.try_into().ok().map(|key| Self(Zeroizing::new(key)))
     }
 
-    /// Returns what tells this key from others, and nothing of the key.
+    /// Returns a tag that identifies the key without revealing it.
     fn tag(&self) -> String {
         let mut mac = self.mac();
         mac.update(TAGGED);
         STANDARD.encode(&mac.finalize().into_bytes()[..9])
     }
 
-    /// Returns a key for another purpose that tells nothing of this one.
+    /// Derives an independent key for another purpose.
     pub(crate) fn derived(&self, purpose: &[u8]) -> Zeroizing<[u8; 32]> {
         let mut mac = self.mac();
         mac.update(purpose);
@@ -65,14 +64,14 @@ impl fmt::Debug for FingerprintKey {
     }
 }
 
-/// What a fingerprint says.
+/// The result of checking a fingerprint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FingerprintMatch {
-    /// The document holds what is wanted.
+    /// The document matches the object.
     Unchanged,
-    /// The document holds something else.
+    /// The document differs from the object.
     Changed,
-    /// The document carries no fingerprint, as after every write of the real tool, or one of another form or key.
+    /// There is no fingerprint, as after any write by sops, or it has another format or key.
     Unknown,
 }
 
@@ -84,7 +83,7 @@ pub(crate) struct Covered<'a> {
     pub(crate) ciphertext: &'a [String],
 }
 
-/// Makes the text that goes into the block, with a new salt.
+/// Computes a fingerprint with a new salt.
 pub(crate) fn make(
     key: &FingerprintKey,
     covered: &Covered<'_>,
@@ -101,7 +100,7 @@ pub(crate) fn make(
     )
 }
 
-/// Says whether a text of the block was made for this ciphertext, as far as it tells.
+/// Checks a fingerprint's hash of the ciphertext, if it has one.
 pub(crate) fn is_of(text: &str, ciphertext: &[String]) -> bool {
     text.rsplit_once(ENCRYPTED)
         .is_none_or(|(_, encrypted)| encrypted == STANDARD.encode(hash(ciphertext)))
@@ -116,7 +115,7 @@ fn hash(ciphertext: &[String]) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// Compares a text of the block with what is wanted.
+/// Checks a fingerprint against an object.
 pub(crate) fn compare(
     key: &FingerprintKey,
     text: Option<&str>,

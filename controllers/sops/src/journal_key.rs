@@ -1,7 +1,7 @@
-//! Encrypting what a branch writer keeps of a sensitive object until it is published.
+//! Encrypts the journal records of sensitive objects.
 //!
-//! The key is derived from that of the fingerprints, so that there is one Secret to keep and none to rotate beside it.
-//! A record is bound to what the caller names beside it: one that was moved cannot be opened.
+//! The key is derived from the fingerprint key, so only one Secret is needed. Each record is bound to a context
+//! given by the caller and cannot be decrypted in another.
 
 use std::fmt;
 
@@ -26,7 +26,7 @@ impl JournalKey {
         Self(from.derived(PURPOSE))
     }
 
-    /// Encrypts a record that is told apart by `place`.
+    /// Encrypts a record and binds it to `place`.
     pub fn encrypt(&self, record: &[u8], place: &[u8], random: &mut dyn RandomSource) -> Vec<u8> {
         let nonce: [u8; NONCE_BYTES] = draw(random);
         let payload = Payload {
@@ -40,7 +40,7 @@ impl JournalKey {
         [nonce.as_slice(), &encrypted].concat()
     }
 
-    /// Decrypts a record. `None` when it was sealed with another key or for another place, or is damaged.
+    /// Decrypts a record. Returns `None` if it is damaged or belongs to another key or `place`.
     pub fn open(&self, encrypted: &[u8], place: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let (nonce, ciphertext) = encrypted.split_first_chunk::<NONCE_BYTES>()?;
         let payload = Payload {

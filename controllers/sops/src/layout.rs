@@ -1,9 +1,8 @@
-//! Where text comes from.
+//! The interface to the caller's YAML formatter.
 
 use serde_json::{Map, Value};
 
-/// Writes and edits YAML. It is given encrypted values only, and what it writes is read back and proved, so it
-/// cannot make a sealed document by itself.
+/// Writes and edits YAML. It receives only encrypted values, and its output is verified before use.
 pub trait Layout {
     /// Writes the entries of a mapping in lines of their own, in the layout of new documents.
     fn write(&self, mapping: &Map<String, Value>) -> String;

@@ -1,13 +1,16 @@
-//! Sensitive documents as SOPS files: sealed, opened, and sealed again, without the `sops` program.
+//! Reads and writes SOPS files with age recipients, without the `sops` program.
 //!
-//! The only place that can make the bytes of a sensitive document ([`EncryptedBytes`]), and the only one that knows
-//! `age`. It decides nothing about files, folders or plans, reads no clock and no file; time and randomness are
-//! arguments. Text is laid out by the caller's [`Layout`], which sees encrypted values only, and is proved here.
+//! Only this crate can create [`EncryptedBytes`]. It is pure: time and randomness are arguments. The caller's
+//! [`Layout`] formats the YAML and sees only encrypted values; the result is verified here.
 //!
-//! Reading order: [`document`] (what stands in a file, and opening it), [`encrypt`] (making it), then what both use:
-//! `encryption` and `rule` (which values), `metadata` (the `sops` block), `ciphertext` (one value), [`age_keys`] (for whom),
-//! [`fingerprint`] (unchanged without a private key), `journal_key` (records of what is not published yet), [`sops_config`] (for whom a new document is); below them
-//! `reader`, `tree`, `scalar` and `timestamp`, which read YAML the way the real tool does.
+//! Start with [`document`] (parse and decrypt) and [`encrypt`] (create and update). They use:
+//!
+//! - `encryption`, `rule`, `metadata` and `ciphertext` for the SOPS format;
+//! - [`age_keys`] and [`sops_config`] for recipients;
+//! - [`fingerprint`] to detect changes without a private key;
+//! - `reader`, `tree`, `scalar` and `timestamp` to read YAML as sops does.
+//!
+//! `journal_key` encrypts journal records.
 
 pub mod age_keys;
 mod ciphertext;

@@ -9,13 +9,13 @@ use crate::timestamp;
 /// The key that holds the block.
 pub(crate) const BLOCK: &str = "sops";
 
-/// The key inside the block that holds our fingerprint. The real tool reads past it and drops it when it writes.
+/// The key of our fingerprint in the block. sops ignores it when reading and drops it when writing.
 pub(crate) const FINGERPRINT: &str = "gitops_reverser";
 
-/// The release of the real tool whose format a new block states.
+/// The release of sops whose format a new block states.
 const FORMAT_VERSION: &str = "3.13.3";
 
-/// Other keepers of data keys, as the fields of a block name them, and their names.
+/// The fields and display names of the unsupported key providers.
 pub(crate) const OTHER_KEEPERS: [(&str, &str); 6] = [
     ("kms", "AWS KMS"),
     ("gcp_kms", "Google Cloud KMS"),
@@ -31,34 +31,34 @@ pub enum MetadataError {
     /// The document has no block.
     #[error("the document has no sops block")]
     Missing,
-    /// A field of the block is missing or has another form.
+    /// A field of the block is missing or has the wrong type.
     #[error("sops.{field} is missing or has another form than sops writes")]
     Field {
         /// The field.
         field: &'static str,
     },
-    /// Somebody else than age keeps the data key.
+    /// The data key uses a provider other than age.
     #[error("the file is encrypted with {keeper}, and only age is supported")]
     OtherKeeper {
-        /// Who keeps it.
+        /// The name of the provider.
         keeper: &'static str,
     },
     /// The data key is split between several groups of keys.
     #[error("the data key is split between key groups (Shamir), which is not supported")]
     Shamir,
-    /// The rule cannot be followed.
+    /// The encryption rule is invalid or unsupported.
     #[error(transparent)]
     Rule(#[from] RuleError),
 }
 
-/// A block, read.
+/// A parsed `sops` block.
 #[derive(Clone)]
 pub(crate) struct Metadata {
     fields: Map<String, Value>,
     pub(crate) keys: Vec<WrappedKey>,
     pub(crate) rule: Rule,
     pub(crate) mac: String,
-    /// The time of the last change as the real tool authenticates it.
+    /// The time of the last change as sops authenticates it.
     pub(crate) last_modified: String,
     pub(crate) fingerprint: Option<String>,
 }
@@ -173,7 +173,7 @@ fn read_keys(fields: &Map<String, Value>) -> Result<Vec<WrappedKey>, MetadataErr
         .collect()
 }
 
-/// Says whether a field holds more than an empty value. Older releases of the tool write empty lists.
+/// Returns whether a field is non-empty. Older sops releases write empty lists.
 pub(crate) fn says_something(value: &Value) -> bool {
     match value {
         Value::Null => false,

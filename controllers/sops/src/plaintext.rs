@@ -5,7 +5,7 @@ use std::fmt;
 use serde_json::{Map, Value};
 use zeroize::Zeroize as _;
 
-/// The content of a sealed document. Neither `Debug` nor `Display` shows it.
+/// The content of an encrypted document. Neither `Debug` nor `Display` shows it.
 #[derive(Clone, PartialEq)]
 pub struct Plaintext(Map<String, Value>);
 
@@ -42,7 +42,7 @@ fn wipe(value: &mut Value) {
     }
 }
 
-/// Says whether two values are the same. Numbers are compared by value, because `1.0` comes back as `1`.
+/// Returns whether two values are the same. Numbers are compared by value, because `1.0` comes back as `1`.
 pub(crate) fn same(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Number(a), Value::Number(b)) => {
@@ -56,7 +56,7 @@ pub(crate) fn same(a: &Value, b: &Value) -> bool {
     }
 }
 
-/// Says whether two objects are the same, as [`same`] does.
+/// Returns whether two objects are the same, as [`same`] does.
 pub(crate) fn same_objects(a: &Map<String, Value>, b: &Map<String, Value>) -> bool {
     a.len() == b.len()
         && a.iter()

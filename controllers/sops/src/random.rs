@@ -1,6 +1,6 @@
 //! Randomness as an argument.
 
-/// Where random bytes come from. It must be fit for keys: the operator passes the system's own source.
+/// A source of cryptographically secure random bytes. The operator passes the system's.
 pub trait RandomSource {
     /// Fills all the bytes.
     fn fill(&mut self, bytes: &mut [u8]);

@@ -1,7 +1,7 @@
-//! From text to a [`Node`]: the only place that knows the parser crate.
+//! Parses YAML into a [`Node`]. This is the only module that uses the parser crate.
 //!
-//! What the real tool and Kubernetes might read differently (anchors, merge keys, tags, several documents) is
-//! refused rather than guessed. Only the tool's own configuration may use anchors, where they are common.
+//! Constructs that sops and Kubernetes might read differently are refused: anchors, merge keys, tags and multiple
+//! documents. Anchors are allowed in `.sops.yaml`, where they are common.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,7 +11,7 @@ use libyaml_safer::{Event, EventData, Parser, ScalarStyle};
 use crate::scalar::{Meaning, Scalar, resolve};
 use crate::tree::Node;
 
-/// Text that cannot be read without a risk.
+/// YAML that is invalid or uses an unsupported construct.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct SyntaxError {
@@ -21,17 +21,17 @@ pub struct SyntaxError {
     pub problem: String,
 }
 
-/// Whether a text may refer to its own parts.
+/// Whether anchors and aliases are allowed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Anchors {
     Refused,
     Expanded,
 }
 
-/// More parts than this come from references that multiply.
+/// The maximum number of nodes, which bounds alias expansion.
 const MOST_NODES: usize = 200_000;
 
-/// Deeper nesting comes from no person.
+/// The maximum nesting depth.
 const DEEPEST: usize = 200;
 
 /// Reads a text that holds exactly one document.
@@ -78,8 +78,8 @@ impl Reader<'_> {
         Ok(root.unwrap_or(Node::Null))
     }
 
-    /// Asks the parser, and takes a panic of it for an error. After one it is in no known state; it is never
-    /// asked again, because every caller stops at the first error.
+    /// Returns the next event, and converts a parser panic into an error. Callers stop at the first error, so the
+    /// parser is never used after a panic.
     fn next(&mut self) -> Result<Event, SyntaxError> {
         match catch_unwind(AssertUnwindSafe(|| self.parser.parse())) {
             Ok(Ok(event)) => Ok(event),

@@ -1,4 +1,4 @@
-//! Which values of a document are encrypted.
+//! The SOPS rule that selects which values of a document are encrypted.
 
 use model::TypeId;
 use regex::Regex;
@@ -6,20 +6,20 @@ use serde_json::{Map, Value};
 
 use crate::tree::Path;
 
-/// What the tool takes for its rule in a file that states none.
+/// The default of sops for a file without a rule.
 const DEFAULT_UNENCRYPTED_SUFFIX: &str = "_unencrypted";
 
 /// The top-level keys of a core Secret that hold its values.
 const SECRET_KEYS: [&str; 2] = ["data", "stringData"];
 
-/// The top-level keys that say which object a document is, and stay readable.
+/// The top-level keys that identify an object and stay readable.
 const IDENTITY_KEYS: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
-/// Keys of the metadata that must stay readable, so no top-level key may share their name: the tool matches a
-/// rule with every key on the way to a value.
+/// Metadata keys that must stay readable. sops matches a rule against every key of a path, so no top-level key may
+/// have one of these names.
 const RESERVED_KEYS: [&str; 4] = ["name", "namespace", "labels", "annotations"];
 
-/// A rule that cannot be followed, or must not be.
+/// An invalid, unsupported or unsafe rule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
     /// More than one rule is stated.
@@ -42,7 +42,7 @@ pub enum RuleError {
         /// The field that states it.
         field: &'static str,
     },
-    /// The rule is no text.
+    /// The rule is not a string.
     #[error("{field} is no text")]
     NoText {
         /// The field that states it.
@@ -51,13 +51,13 @@ pub enum RuleError {
     /// The rule leaves a value in clear that is sensitive.
     #[error("the rule of the file leaves {path} in clear")]
     LeavesClear {
-        /// The keys on the way to the value.
+        /// The path of the value.
         path: String,
     },
-    /// The rule encrypts what says which object the document is.
+    /// The rule encrypts a field that identifies the object.
     #[error("the rule of the file encrypts {path}, so nobody can read which object it is")]
     HidesIdentity {
-        /// The keys on the way to the value.
+        /// The path of the value.
         path: String,
     },
     /// The object has a top-level key that a rule cannot tell from a key of its metadata.
@@ -72,7 +72,7 @@ pub enum RuleError {
 }
 
 impl RuleError {
-    /// Says what a person can do next.
+    /// Returns the remedy for the user.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::LeavesClear { .. } | Self::HidesIdentity { .. } => {
@@ -105,8 +105,8 @@ enum Choice {
 }
 
 impl Rule {
-    /// Returns the rule for a new document: the values of a core Secret, or everything of another type except
-    /// what says which object it is.
+    /// Returns the rule for a new document: the data of a Secret, or for other types everything but the identifying
+    /// fields.
     pub(crate) fn for_object(
         type_id: &TypeId,
         object: &Map<String, Value>,
@@ -189,7 +189,7 @@ impl Rule {
         }
     }
 
-    /// Says whether the value at a place is encrypted. The rule is matched with every key on the way.
+    /// Returns whether the value at a place is encrypted. The rule is matched with every key on the way.
     pub(crate) fn encrypts(&self, path: &Path) -> bool {
         match &self.choice {
             Choice::EncryptedRegex(regex) => path.parts().any(|key| regex.is_match(key)),
@@ -199,7 +199,7 @@ impl Rule {
         }
     }
 
-    /// Proves that the rule encrypts everything sensitive of an object and leaves its identity readable.
+    /// Checks that the rule encrypts every sensitive value of an object and leaves its identity readable.
     pub(crate) fn check(
         &self,
         type_id: &TypeId,

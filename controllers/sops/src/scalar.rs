@@ -1,8 +1,7 @@
-//! Values without parts, typed as the real tool types them.
+//! Scalars, typed as sops types them.
 //!
-//! The tool reads YAML 1.2 with the habits of its own reader, which is not the reader of Kubernetes: `yes` is
-//! text, `0o17` is a number. Its message authentication code covers the value, not the spelling, so the same
-//! rules must be followed here to the letter.
+//! sops reads YAML 1.2, unlike Kubernetes: `yes` is a string and `0o17` is a number. Its MAC covers the typed
+//! value, so these rules must match exactly.
 
 use serde_json::{Number, Value};
 use zeroize::Zeroizing;
@@ -16,7 +15,7 @@ pub(crate) enum Scalar {
     Integer(i64),
     Float(f64),
     Bool(bool),
-    /// A timestamp in its one spelling.
+    /// A timestamp in canonical form.
     Time(String),
 }
 
@@ -24,7 +23,7 @@ pub(crate) enum Scalar {
 pub(crate) enum Meaning {
     Null,
     Scalar(Scalar),
-    /// A number that the real tool cannot walk: not finite, or beyond 64 bits with a sign.
+    /// A number that sops cannot process: not finite, or outside the signed 64-bit range.
     Unusable,
 }
 
@@ -97,7 +96,7 @@ impl Scalar {
         }
     }
 
-    /// Says whether two scalars are the same JSON value, numbers compared by value.
+    /// Returns whether two scalars are the same JSON value, numbers compared by value.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Text(a), Self::Time(b)) | (Self::Time(b), Self::Text(a)) => a.as_str() == b,

@@ -1,6 +1,6 @@
-//! The `.sops.yaml` of a repository: for whom a new document is sealed.
+//! Reads a repository's `.sops.yaml` to choose the recipients of a new document.
 //!
-//! What is encrypted in a new document does not depend on it: the rule of a new document follows from its type.
+//! It does not affect which values are encrypted; that follows from the object's type.
 
 use std::collections::BTreeSet;
 use std::str::FromStr as _;
@@ -16,7 +16,7 @@ use crate::reader::{Anchors, SyntaxError, read};
 /// The name of the configuration file.
 pub const CONFIG_NAME: &str = ".sops.yaml";
 
-/// For whom a new document is sealed, and how.
+/// The recipients and MAC mode for a new document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Creation {
     /// The recipients.
@@ -26,7 +26,7 @@ pub struct Creation {
 }
 
 impl Creation {
-    /// Seals for these recipients, as a repository without a rule of its own does.
+    /// Returns the default settings for these recipients.
     pub fn for_recipients(recipients: BTreeSet<Recipient>) -> Self {
         Self {
             recipients,
@@ -35,7 +35,7 @@ impl Creation {
     }
 }
 
-/// A configuration, read.
+/// A parsed `.sops.yaml`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SopsConfig {
     path: RepoPath,
@@ -43,13 +43,13 @@ pub struct SopsConfig {
     ours: bool,
 }
 
-/// A configuration that cannot be followed.
+/// An invalid or unsupported `.sops.yaml`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// The text is not one plain YAML document.
     #[error("{path}: {source}")]
     Syntax {
-        /// The configuration.
+        /// The path of the configuration file.
         path: RepoPath,
         /// What is wrong.
         source: SyntaxError,
@@ -57,13 +57,13 @@ pub enum ConfigError {
     /// The rules are no list.
     #[error("{path}: creation_rules is no list")]
     Rules {
-        /// The configuration.
+        /// The path of the configuration file.
         path: RepoPath,
     },
     /// A field has another form than sops reads.
     #[error("{path}: creation rule {rule}: {field} has another form than sops reads")]
     Form {
-        /// The configuration.
+        /// The path of the configuration file.
         path: RepoPath,
         /// The number of the rule, counted from 1.
         rule: usize,
@@ -73,11 +73,11 @@ pub enum ConfigError {
     /// The rule asks for keys that are not supported.
     #[error("{path}: creation rule {rule} encrypts with {keeper}, and only age is supported")]
     OtherKeeper {
-        /// The configuration.
+        /// The path of the configuration file.
         path: RepoPath,
         /// The number of the rule, counted from 1.
         rule: usize,
-        /// Who keeps the key.
+        /// The name of the key provider.
         keeper: &'static str,
     },
     /// The rule splits the data key.
@@ -85,7 +85,7 @@ pub enum ConfigError {
         "{path}: creation rule {rule} splits the data key between key groups (Shamir), which is not supported"
     )]
     Shamir {
-        /// The configuration.
+        /// The path of the configuration file.
         path: RepoPath,
         /// The number of the rule, counted from 1.
         rule: usize,
@@ -93,17 +93,17 @@ pub enum ConfigError {
     /// A recipient of the rule cannot be used.
     #[error("{path}: creation rule {rule}: {source}")]
     Recipient {
-        /// The configuration.
+        /// The path of the configuration file.
         path: RepoPath,
         /// The number of the rule, counted from 1.
         rule: usize,
         /// What is wrong.
         source: InvalidRecipient,
     },
-    /// The rule leaves out somebody whom the target seals for.
+    /// The rule lacks one of the target's recipients.
     #[error("{path}: creation rule {rule} lacks {recipient}, a recipient of the target")]
     LacksRecipient {
-        /// The configuration.
+        /// The path of the configuration file.
         path: RepoPath,
         /// The number of the rule, counted from 1.
         rule: usize,
@@ -113,7 +113,7 @@ pub enum ConfigError {
 }
 
 impl ConfigError {
-    /// Returns the configuration.
+    /// Returns the path of the configuration file.
     pub fn path(&self) -> &RepoPath {
         match self {
             Self::Syntax { path, .. }
@@ -126,7 +126,7 @@ impl ConfigError {
         }
     }
 
-    /// Says what a person can do next.
+    /// Returns the remedy for the user.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Syntax { .. } | Self::Rules { .. } | Self::Form { .. } => "repair the file",
@@ -154,11 +154,10 @@ const OTHER_KEEPERS: [(&str, &str); 9] = [
 ];
 
 impl SopsConfig {
-    /// Reads the configuration that stands at this path of the repository. It counts for the files in its folder
-    /// and below that no nearer configuration counts for.
+    /// Parses the configuration at this path. It applies to its directory and below, unless a nearer one exists.
     ///
     /// # Errors
-    /// Returns where the text is no YAML, or that its rules are no list.
+    /// Fails if the text is not YAML or the rules are not a list.
     pub fn read(path: &RepoPath, text: &str) -> Result<Self, ConfigError> {
         let root = read(text, Anchors::Expanded).map_err(|source| ConfigError::Syntax {
             path: path.clone(),
@@ -176,12 +175,11 @@ impl SopsConfig {
         })
     }
 
-    /// Returns for whom a new document at this path is sealed, given the recipients of the target: whom the first
-    /// matching rule names, or the target's where none matches or where the file is our own, which follows the
-    /// target.
+    /// Returns the recipients for a new document at this path: those of the first matching rule, or the target's if
+    /// no rule matches or we generated the file.
     ///
     /// # Errors
-    /// Returns the rule and why it cannot be followed, or whom of the target it lacks.
+    /// Fails if the rule is unsupported or lacks one of the target's recipients.
     pub fn creation(
         &self,
         document: &RepoPath,
@@ -233,7 +231,7 @@ impl SopsConfig {
         Ok(self.first_match(document)?.is_some())
     }
 
-    /// Says whether the file is as [`bootstrap`] writes it, so that it may be written again for other recipients.
+    /// Returns whether the file is as [`bootstrap`] writes it, so that it may be written again for other recipients.
     pub fn is_ours(&self) -> bool {
         self.ours
     }
@@ -341,7 +339,7 @@ creation_rules:
       - age:
 ";
 
-/// Returns the content of the `.sops.yaml` that comes with the first sealed document no rule covers.
+/// Returns the `.sops.yaml` that is written with the first encrypted document that no rule covers.
 pub fn bootstrap(recipients: &BTreeSet<Recipient>) -> String {
     let list: String = recipients
         .iter()
@@ -363,7 +361,7 @@ pub fn bootstrapped_for(text: &str) -> Option<BTreeSet<Recipient>> {
     (bootstrap(&recipients) == text).then_some(recipients)
 }
 
-/// Returns where a configuration for a document may stand, the nearest place first. The nearest file counts alone,
+/// Returns the possible configuration paths for a document, nearest first. Only the nearest existing file applies,
 /// even if none of its rules matches.
 pub fn config_paths(document: &RepoPath) -> Vec<RepoPath> {
     let mut found = Vec::new();

@@ -1,4 +1,4 @@
-//! Timestamps as text: the one that a file carries, and those that a YAML reader sees in plain scalars.
+//! Formats `lastmodified`, and parses timestamps in plain YAML scalars.
 
 use std::fmt::Write as _;
 
@@ -38,7 +38,7 @@ fn date_of(days: u64) -> (u64, u64, u64) {
     (year, month, day)
 }
 
-/// Reads a plain scalar as a timestamp the way the real tool's YAML reader does, and returns its one spelling:
+/// Reads a plain scalar as a timestamp the way sops's YAML reader does, and returns its one spelling:
 /// RFC 3339 with as much of the second as it has.
 pub(crate) fn canonical(text: &str) -> Option<String> {
     let parsed = Parsed::read(text)?;
@@ -59,7 +59,7 @@ pub(crate) fn canonical(text: &str) -> Option<String> {
     Some(out)
 }
 
-/// Returns the spelling that the real tool authenticates: [`canonical`] without a part of a second.
+/// Returns the spelling that sops authenticates: [`canonical`] without a part of a second.
 pub(crate) fn whole_seconds(text: &str) -> Option<String> {
     let mut parsed = canonical(text)?;
     if let Some(dot) = parsed.find('.') {

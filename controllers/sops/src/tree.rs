@@ -1,4 +1,4 @@
-//! A document as the real tool sees it: ordered, because its message authentication code follows the file.
+//! An ordered document tree. The order matters because the MAC follows the file.
 
 use serde_json::{Map, Value};
 
@@ -50,7 +50,7 @@ impl Node {
     }
 
     /// Builds the same tree with other scalars. `leaf` gets the keys on the way to the scalar; a list adds none,
-    /// so its items share one place, as with the real tool.
+    /// so its items share one place, as with sops.
     pub(crate) fn map<E>(
         &self,
         path: &mut Path,
@@ -109,7 +109,7 @@ impl Path {
         self.0.iter().flat_map(|key| [key.as_str(), ":"]).collect()
     }
 
-    /// Returns the path for a person.
+    /// Returns the path for display.
     pub(crate) fn display(&self) -> String {
         self.0.join(".")
     }

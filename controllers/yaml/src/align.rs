@@ -1,4 +1,4 @@
-//! Which item of a list became which: so that comments stay with what they were written for (ED-8).
+//! Matches the items of an old and a new list, so that comments stay with their items.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::scalar::same;
 
-/// The keys by which Kubernetes tells the items of a list apart, most telling first.
+/// The keys that identify list items in Kubernetes, most specific first.
 const MERGE_KEYS: [&str; 9] = [
     "name",
     "mountPath",
@@ -20,26 +20,26 @@ const MERGE_KEYS: [&str; 9] = [
     "id",
 ];
 
-/// Comparing more pairs than this is not worth it; such lists are paired from both ends.
+/// The maximum number of pairs to compare. Larger lists are matched from both ends.
 const MAX_PAIRS: usize = 4_000_000;
 
-/// Asking of more pairs than this whether they are similar is not worth it.
+/// The maximum number of similarity checks.
 const MAX_SIMILAR: usize = 10_000;
 
-/// What two items that are the same count when lists are aligned; two of the same key; two that are similar. What is
-/// only similar never outweighs what is sure.
+/// The alignment scores for equal items, items with the same key, and similar items. Similarity never outweighs a
+/// certain match.
 const SAME: u32 = 3_000;
 const SAME_KEY: u32 = 2_000;
 const SIMILAR: u32 = 1;
 
-/// One step from the old list to the new one, in the order of both.
+/// One step of the edit script from the old list to the new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
     /// The old item at the first index becomes the new one at the second.
     Keep(usize, usize),
-    /// The old item goes.
+    /// The old item is deleted.
     Delete(usize),
-    /// The new item comes.
+    /// The new item is inserted.
     Insert(usize),
 }
 
@@ -48,15 +48,13 @@ pub(crate) fn align(old: &[Value], new: &[Value]) -> Vec<Step> {
     Alignment::new(old, new, &|i, j| is_similar(&old[i], &new[j])).steps()
 }
 
-/// Returns, for each item of the new list, the position of the item of the old one that it came from: by its
-/// key where the items have one, wherever it stands now; else by being the same where some stand in another
-/// order, and by alignment where none do.
+/// Returns the old index of each new item. Items are matched by merge key if they have one, by equality if the list
+/// was reordered, and otherwise by alignment.
 pub fn counterparts(old: &[Value], new: &[Value]) -> Vec<Option<usize>> {
     Alignment::new(old, new, &|i, j| is_similar(&old[i], &new[j])).counterparts()
 }
 
-/// Returns what [`counterparts`] does, and pairs also items that got another key where they stand alike. The caller
-/// says which items are similar, because it may know more of them than the lists show.
+/// Like [`counterparts`], but also pairs items whose key changed, using the caller's similarity test.
 pub fn pairs(
     old: &[Value],
     new: &[Value],
@@ -79,12 +77,12 @@ pub fn pairs(
     found
 }
 
-/// Says whether items that both lists have stand in another order.
+/// Returns whether items that both lists have stand in another order.
 pub(crate) fn is_reordered(sources: &[Option<usize>]) -> bool {
     !sources.iter().flatten().is_sorted()
 }
 
-/// Returns the key that every item of both lists has, with a value of its own.
+/// Returns a merge key that is present and unique in all items of both lists.
 pub(crate) fn merge_key(old: &[Value], new: &[Value]) -> Option<&'static str> {
     let tells = |items: &[Value], key: &str| {
         let mut seen = HashSet::new();
@@ -100,9 +98,9 @@ pub(crate) fn merge_key(old: &[Value], new: &[Value]) -> Option<&'static str> {
         .find(|key| tells(old, key) && tells(new, key))
 }
 
-/// Says whether two mappings have at least half of their fields in common, or are one field each with the same name: a
-/// renamed container that keeps most of its fields may be the old one, two items that merely share a kind of key may
-/// not. So may one that grew and lost no key and no value: a port whose old number is its `targetPort` now.
+/// Returns whether two mappings are probably the same item: they share at least half of their fields, have the same
+/// single field, or the new one keeps all keys and values of the old one (a port whose number became its
+/// `targetPort`).
 pub fn is_similar(old: &Value, new: &Value) -> bool {
     let (Value::Object(old), Value::Object(new)) = (old, new) else {
         return false;
@@ -238,7 +236,7 @@ impl<'a> Alignment<'a> {
         steps.extend((j..new.end).map(Step::Insert));
     }
 
-    /// Says whether one item may turn into the other where both stand in the same place.
+    /// Returns whether one item may turn into the other where both stand in the same place.
     fn may_become(&self, i: usize, j: usize) -> bool {
         match (&self.old[i], &self.new[j]) {
             (Value::Object(_), Value::Object(_)) => self.key.is_none() || self.is_renamed(i, j),
@@ -250,7 +248,7 @@ impl<'a> Alignment<'a> {
         }
     }
 
-    /// Says whether the items are similar, and none of them is another one's by its key.
+    /// Returns whether the items are similar, and none of them is another one's by its key.
     fn is_renamed(&self, i: usize, j: usize) -> bool {
         self.old_is_free[i] && self.new_is_free[j] && (self.similar)(i, j)
     }

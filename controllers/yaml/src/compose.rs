@@ -1,8 +1,8 @@
-//! From events to documents with positions.
+//! Builds documents with byte positions from parser events.
 //!
-//! The parser says where events start and end, which is not where values do: a block ends where its last line
-//! does, a property is no part of its value, and a missing value stands behind its colon. That is settled here,
-//! once, together with what every scalar, key and alias means.
+//! Event ranges are not value ranges: a block ends at its last line, anchors and tags are not part of the value,
+//! and a missing value is located after its colon. This module corrects the ranges and resolves scalars, keys and
+//! aliases.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -18,8 +18,7 @@ use super::tree::{Document, Entry, Kind, Node, Problem, ProblemKind, merge_into}
 
 /// Deeper nesting is refused, so that no text can exhaust the stack.
 const MAX_DEPTH: usize = 200;
-/// More nodes than this are refused. What an alias stands for counts at each alias, and what an anchor keeps
-/// for them once more, so that a small text cannot take much memory.
+/// The maximum number of nodes, including expanded aliases and anchored copies. It bounds memory use.
 const MAX_NODES: usize = 2_000_000;
 /// With its aliases expanded, a text may hold this many times its own size in scalars...
 const MAX_EXPANSION: usize = 8;
@@ -104,7 +103,7 @@ impl<E: Events> Builder<'_, E> {
         }
     }
 
-    /// Notes a problem; only the first of a document is told.
+    /// Records a problem. Only the first of a document is reported.
     fn problem(&mut self, kind: ProblemKind, offset: usize) {
         self.problem.get_or_insert((kind, offset));
     }
@@ -486,7 +485,7 @@ impl<E: Events> Builder<'_, E> {
         (Some(name), false)
     }
 
-    /// Reports a key that stands twice, or that a merge key behind it overrides.
+    /// Reports a duplicate key, or one that a later merge key overrides.
     fn check_keys(&mut self, entries: &[Entry]) {
         for (index, entry) in entries.iter().enumerate().filter(|(_, entry)| entry.merge) {
             let mut merged = Map::new();
@@ -535,7 +534,7 @@ fn can_merge(value: &Value) -> bool {
     }
 }
 
-/// Says whether what stands between two entries ends in the sign of an explicit key.
+/// Returns whether what stands between two entries ends in the sign of an explicit key.
 fn is_explicit_key(lead: &str) -> bool {
     let last = lead
         .rsplit('\n')

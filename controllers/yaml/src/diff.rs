@@ -1,8 +1,7 @@
-//! From one document and the value it should have to the smallest replacements that get there.
+//! Computes the smallest text replacements that give a document its desired value.
 //!
-//! Only what differs is touched: equal values keep their spelling, mappings are entered here, lists in
-//! `sequence`, and values that change their kind are replaced in `replace`. Nothing here proves that the result
-//! is right; [`mod@super::edit`] reads it again.
+//! Equal values keep their spelling. This module handles mappings, `sequence` handles lists, and `replace` handles
+//! values whose type changes. [`mod@super::edit`] verifies the result.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -16,7 +15,7 @@ use super::splice::Splice;
 use super::text::{column, line_end, line_start, next_line, starts_line, trim_blanks_before};
 use super::tree::{Entry, Kind, Node};
 
-/// A place where no edit keeps what is around it.
+/// A value that cannot be edited without disturbing its surroundings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the change has no place in the text")]
 pub(crate) struct Uneditable;
@@ -32,7 +31,7 @@ pub(crate) struct Differ<'a> {
     anchors: BTreeMap<String, Option<Value>>,
 }
 
-/// Where a node stands.
+/// The position of a node within its parent.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NodePosition {
     pub(crate) under: ParentKind,
@@ -115,7 +114,7 @@ impl<'a> Differ<'a> {
         Ok(())
     }
 
-    /// Notes the anchors below a node that stays as it is.
+    /// Records the anchors in an unchanged node.
     fn pass(&mut self, node: &Node) {
         if let Some(anchor) = &node.anchor {
             self.anchors.insert(anchor.clone(), Some(node.to_value()));
@@ -142,7 +141,7 @@ impl<'a> Differ<'a> {
         }
     }
 
-    /// Says whether entering a mapping keeps anything of it, and can express the wanted one: what a merge key
+    /// Returns whether entering a mapping keeps anything of it, and can express the wanted one: what a merge key
     /// brings in cannot be left out again.
     fn shares_key(&self, entries: &[Entry], wanted: &Map<String, Value>) -> bool {
         let mut merges = entries.iter().filter(|entry| entry.merge);
@@ -156,7 +155,7 @@ impl<'a> Differ<'a> {
                 .any(|entry| entry.merge || wanted.contains_key(entry.name()))
     }
 
-    /// Says whether the value of a merge key can still be merged: its anchors may be gone by now.
+    /// Returns whether the value of a merge key can still be merged: its anchors may be gone by now.
     fn still_merges(&self, node: &Node) -> bool {
         match &node.kind {
             Kind::Mapping { .. } => true,

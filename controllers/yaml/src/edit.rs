@@ -1,4 +1,4 @@
-//! Changing documents of a text, proved by reading the result again.
+//! Edits documents in a text, and verifies the result by parsing it again.
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use super::splice::{self, Splice};
 use super::text::Prepared;
 use super::tree::Document;
 
-/// Why a document is left as it is.
+/// The reason why a document cannot be edited.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EditError {
     /// The text does not parse.
@@ -20,20 +20,20 @@ pub enum EditError {
     /// There is no such document.
     #[error("the file has no document {0}")]
     NoDocument(usize),
-    /// The document holds something that makes an edit unsafe.
+    /// The document contains a construct that makes editing unsafe.
     #[error("the document cannot be edited safely: line {line}: {problem}")]
     NotEditable {
         /// The line, counted from 1.
         line: u32,
-        /// What it holds.
+        /// A description of the construct.
         problem: String,
     },
-    /// No edit was found that reads back as wanted and leaves everything else alone.
+    /// No edit gives the desired value while leaving everything else unchanged.
     #[error("no edit of the text reads back as the wanted object")]
     NotExpressible,
 }
 
-/// How an edit was found, from the smallest change to the largest.
+/// The granularity of an edit.
 #[derive(Debug, Clone, Copy)]
 struct EditStrategy {
     blocks: bool,
@@ -60,11 +60,11 @@ const LADDER: [EditStrategy; 4] = [
     },
 ];
 
-/// Changes documents, counted from 0, so that each reads back as the wanted value and every other document as
-/// before. Returns the text unchanged where nothing differs.
+/// Edits the documents at the given indexes to have the desired values. Other documents keep their bytes, and the
+/// text is unchanged if nothing differs.
 ///
 /// # Errors
-/// Returns why it cannot be done without a risk; nothing is guessed.
+/// Fails if no safe edit exists.
 pub fn edit(text: &str, changes: &[(usize, &Value)]) -> Result<String, EditError> {
     let prepared = Prepared::new(text);
     let documents = compose::parse(&prepared.body, prepared.padded)?;
@@ -105,7 +105,7 @@ pub fn edit(text: &str, changes: &[(usize, &Value)]) -> Result<String, EditError
         .ok_or(EditError::NotExpressible)
 }
 
-/// Looks for the smallest edit that reads back as wanted.
+/// Tries the strategies in order and returns the first edit that verifies.
 fn climb(
     prepared: &Prepared<'_>,
     documents: &[Document],
@@ -185,7 +185,7 @@ fn reads_back(
         )
 }
 
-/// Says whether a line break without carriage return got into a text that had none.
+/// Returns whether a line break without carriage return got into a text that had none.
 fn gained_bare_newline(before: &str, after: &str) -> bool {
     let bare = |text: &str| text.matches('\n').count() - text.matches("\r\n").count();
     before.contains("\r\n") && bare(before) == 0 && bare(after) > 0

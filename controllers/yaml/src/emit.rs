@@ -1,4 +1,4 @@
-//! Values as lines of text: whole documents, and the parts that an edit adds.
+//! Formats values as YAML: whole documents, and the fragments that an edit inserts.
 
 use std::cmp::Ordering;
 
@@ -54,7 +54,7 @@ impl KeyOrder {
     }
 }
 
-/// A value as it is put behind a key or a dash.
+/// A formatted value, to follow a key or a dash.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Rendered {
     /// What stands on the line of the key or the dash; may be empty.
@@ -99,7 +99,7 @@ impl ParentKind {
     }
 }
 
-/// What a value looked like before, where its look is kept.
+/// The style of the value being replaced, which the new value keeps.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct PreviousStyle {
     pub(crate) style: Option<Style>,
@@ -312,7 +312,7 @@ fn write_number(number: &Number) -> String {
     }
 }
 
-/// Says whether a string below has several lines: only a block shows them as lines.
+/// Returns whether a string below has several lines: only a block shows them as lines.
 fn has_lines(value: &Value) -> bool {
     match value {
         Value::String(text) => text.contains('\n'),

@@ -1,7 +1,7 @@
-//! Parser events with byte positions: the only place that knows the parser crate.
+//! Parser events with byte positions. This is the only module that uses the parser crate.
 //!
-//! The parser is a port of the C library that Kubernetes' own reader was ported from, so the two agree on
-//! syntax. It panics on some broken input and accepts a little that Kubernetes refuses; both are handled here.
+//! The parser is a port of libyaml, like the one in Kubernetes, so they agree on syntax. This module handles its
+//! panics on malformed input and rejects the few constructs that only Kubernetes refuses.
 
 use std::io::{self, BufRead, Read};
 use std::ops::Range;
@@ -19,7 +19,7 @@ pub struct SyntaxError {
     pub problem: String,
 }
 
-/// One step of reading a text.
+/// A parser event.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Event {
     DocumentStart {
@@ -45,7 +45,7 @@ pub(crate) enum Event {
     StreamEnd,
 }
 
-/// What may stand before a node.
+/// The anchor and tag of a node.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Properties {
     pub(crate) anchor: Option<String>,
@@ -63,7 +63,7 @@ pub enum Style {
 }
 
 impl Style {
-    /// Says whether the text stands in lines of its own below a header.
+    /// Returns whether the text stands in lines of its own below a header.
     pub fn is_block(self) -> bool {
         matches!(self, Self::Literal | Self::Folded)
     }
@@ -131,8 +131,8 @@ impl<'a> LibyamlEvents<'a> {
         }
     }
 
-    /// Asks the parser, and takes a panic of it for an error. After one it is in no known state; it is never
-    /// asked again, because every caller stops at the first error.
+    /// Returns the next event, and converts a parser panic into an error. Callers stop at the first error, so the
+    /// parser is never used after a panic.
     fn parse(&mut self) -> Result<libyaml_safer::Event, SyntaxError> {
         match catch_unwind(AssertUnwindSafe(|| self.parser.parse())) {
             Ok(Ok(event)) => Ok(event),
@@ -148,7 +148,7 @@ impl<'a> LibyamlEvents<'a> {
         }
     }
 
-    /// Says where the parser panicked, which it does not tell. It is known to do so at a comma right behind a tag.
+    /// Estimates the position of a parser panic. The known cause is a comma directly after a tag.
     fn gave_up(&self) -> SyntaxError {
         let rest = self.text.get(self.reached..).unwrap_or_default();
         let mut ends = rest
@@ -301,7 +301,7 @@ pub(crate) fn line_of(text: &str, offset: usize) -> u32 {
     u32::try_from(breaks + 1).unwrap_or(u32::MAX)
 }
 
-/// Says whether a character may stand in no text, not even in quotes.
+/// Returns whether a character may stand in no text, not even in quotes.
 fn is_forbidden(character: char) -> bool {
     !matches!(character,
         '\t' | '\n' | '\r' | ' '..='~' | '\u{85}' | '\u{a0}'..='\u{d7ff}'

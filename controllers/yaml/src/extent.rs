@@ -1,4 +1,4 @@
-//! Where parts of a node end that the parser does not tell apart.
+//! Finds the ends of node parts that the parser does not report.
 
 use super::text::{line_end, skip_trivia};
 

@@ -1,4 +1,4 @@
-//! Edits inside braces and brackets, which stay braces and brackets.
+//! Edits flow mappings and flow sequences, keeping their flow style.
 
 use std::ops::Range;
 
@@ -249,7 +249,7 @@ fn separator(differ: &Differ<'_>, node: &Node, spans: &[Range<usize>]) -> String
     }
 }
 
-/// Says whether the keys are in double quotes, so that new ones are too.
+/// Returns whether the keys are in double quotes, so that new ones are too.
 pub(crate) fn is_json(entries: &[Entry]) -> bool {
     let quoted = |entry: &Entry| {
         matches!(

@@ -1,4 +1,4 @@
-//! Folded text that stays folded: lines that say what they said keep their breaks.
+//! Edits folded block scalars, keeping the line breaks of unchanged text.
 
 use super::emit::{PreviousStyle, Rendered};
 use super::quote::is_printable;
@@ -56,7 +56,7 @@ fn paragraphs(body: &str, column: usize) -> Option<Vec<Vec<&str>>> {
     Some(found)
 }
 
-/// Says whether a line is one that folding joins with its neighbours and gives back as it is.
+/// Returns whether a line is one that folding joins with its neighbours and gives back as it is.
 fn folds(line: &str) -> bool {
     !line.starts_with([' ', '\t'])
         && !line.ends_with([' ', '\t'])

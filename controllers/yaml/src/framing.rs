@@ -1,4 +1,4 @@
-//! Documents put behind and taken out of a text of several documents.
+//! Appends and removes documents in a multi-document text.
 
 use std::ops::Range;
 
@@ -7,11 +7,10 @@ use super::edit::EditError;
 use super::text::{Prepared, line_start, next_line};
 use super::tree::Document;
 
-/// Puts a document behind the others of a text, with one separator. The line break that the text may lack at its
-/// end is added, because the separator needs a line of its own.
+/// Appends a document after a separator, adding a final newline first if needed.
 ///
 /// # Errors
-/// Returns why the text cannot take another document without loss.
+/// Fails if appending would change an existing document.
 pub fn append(text: &str, document: &str) -> Result<String, EditError> {
     let prepared = Prepared::new(text);
     let before = compose::parse(&prepared.body, prepared.padded)?;
@@ -40,11 +39,10 @@ pub fn append(text: &str, document: &str) -> Result<String, EditError> {
     }
 }
 
-/// Takes documents, counted from 0, out of a text. The others keep their bytes; where the first one goes, the
-/// separator behind it goes too, and the header of the file stays.
+/// Removes the documents at the given indexes. The others keep their bytes, and the file header stays.
 ///
 /// # Errors
-/// Returns why the others would not stay as they are.
+/// Fails if the removal would change another document.
 pub fn remove(text: &str, indexes: &[usize]) -> Result<String, EditError> {
     let prepared = Prepared::new(text);
     let body: &str = &prepared.body;
@@ -125,7 +123,7 @@ fn behind_separator(body: &str, document: &Document) -> Option<usize> {
     bare.then_some(next)
 }
 
-/// Says whether the text holds exactly the old documents named, and then so many new ones.
+/// Returns whether the text holds exactly the old documents named, and then so many new ones.
 fn keeps(body: &str, before: &[Document], after: &str, kept: &[usize], added: usize) -> bool {
     let prepared = Prepared::new(after);
     let Ok(documents) = compose::parse(&prepared.body, prepared.padded) else {

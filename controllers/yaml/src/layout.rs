@@ -1,4 +1,4 @@
-//! The habits of a document, so that new lines look like the old ones.
+//! Detects the style of a document, so that new lines match it.
 
 use super::event::Style;
 use super::text::column;
@@ -43,7 +43,7 @@ pub(crate) enum ItemStyle {
 }
 
 impl Layout {
-    /// The layout of documents that nobody wrote before.
+    /// The style of new documents.
     pub(crate) fn canonical() -> Self {
         Self {
             eol: "\n",
@@ -55,7 +55,7 @@ impl Layout {
         }
     }
 
-    /// Reads the habits of a document; where it has none, the canonical layout decides.
+    /// Detects a document's style, falling back to the canonical one.
     pub(crate) fn of(text: &str, eol: &'static str, root: &Node) -> Self {
         let mut habits = StyleCounts::default();
         habits.survey(text, root, 0);

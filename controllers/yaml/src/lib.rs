@@ -1,13 +1,12 @@
-//! YAML as people keep it: read like Kubernetes reads it, changed without disturbing what stays.
+//! Reads YAML as Kubernetes does, and edits it in place.
 //!
-//! An edit replaces the bytes of what differs and nothing else, is proved by reading the result again, and is
-//! refused rather than guessed. Text that is written new has one canonical layout. This module knows nothing of
-//! objects, files or folders.
+//! An edit replaces only the bytes that differ and is verified by parsing the result. If no safe edit exists, it is
+//! refused. New text uses one canonical style. The crate knows nothing about Kubernetes objects or files.
 //!
-//! Reading order: `simple` (what most manifests are), `event` (the parser for all others, guarded), `scalar` (what a plain scalar means), `tree`, `extent` and `compose`
-//! (documents with positions), `diff` with `sequence`, `replace`, `align` and `flow` (from a wanted value to replacements), `splice`, [`mod@edit`] (apply
-//! and prove), `place` (the lines of fields), `settle` (texts without an end), `repair` (other spellings), `framing` (whole
-//! documents); `layout`, `quote`, `notation`, `folded` and `emit` write new text.
+//! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tree`, `extent`, `compose`, `place`.
+//! - Editing: `diff` with `sequence`, `replace`, `align` and `flow` computes replacements; `splice` applies them;
+//!   [`mod@edit`] verifies them. `framing`, `settle` and `repair` handle whole documents.
+//! - Formatting: `layout`, `quote`, `notation`, `folded`, `emit`.
 
 mod align;
 mod compose;
@@ -48,12 +47,12 @@ pub use tree::{Document, Entry, Kind, Node};
 
 use serde_json::Value;
 
-/// One document of a text, as its reader sees it.
+/// One parsed document.
 #[derive(Clone, PartialEq)]
 pub struct Reading {
     /// The line where its content starts, counted from 1.
     pub line: u32,
-    /// What it means.
+    /// Its value.
     pub value: Value,
     /// Whether it holds nothing, or comments only.
     pub is_empty: bool,
@@ -66,16 +65,16 @@ pub struct Reading {
 /// Reads every document of a text.
 ///
 /// # Errors
-/// Returns where the text is not YAML.
+/// Fails if the text is not valid YAML.
 pub fn read(text: &str) -> Result<Vec<Reading>, SyntaxError> {
     read_with(text, &[])
 }
 
-/// Reads every document of a text, and notes the lines of some fields, each named by the keys that lead to it. A
-/// field that a document does not write stands where the nearest thing above it does.
+/// Reads every document, and records the line numbers of the given fields. A missing field gets the line of its
+/// nearest ancestor.
 ///
 /// # Errors
-/// Returns where the text is not YAML.
+/// Fails if the text is not valid YAML.
 pub fn read_with(text: &str, fields: &[&[&str]]) -> Result<Vec<Reading>, SyntaxError> {
     match simple::read(text, fields) {
         Some(readings) => Ok(readings),
@@ -86,7 +85,7 @@ pub fn read_with(text: &str, fields: &[&[&str]]) -> Result<Vec<Reading>, SyntaxE
 /// Does the same as [`read_with`], always with the parser. For tests, which compare the two.
 ///
 /// # Errors
-/// Returns where the text is not YAML.
+/// Fails if the text is not valid YAML.
 pub fn parse_with(text: &str, fields: &[&[&str]]) -> Result<Vec<Reading>, SyntaxError> {
     let prepared = text::Prepared::new(text);
     let documents = compose::parse(&prepared.body, prepared.padded)?;
@@ -127,7 +126,7 @@ pub struct Composed<'a> {
 /// Reads every document of a text as nodes with positions.
 ///
 /// # Errors
-/// Returns where the text is not YAML.
+/// Fails if the text is not valid YAML.
 pub fn compose(text: &str) -> Result<Composed<'_>, SyntaxError> {
     let prepared = text::Prepared::new(text);
     Ok(Composed {
@@ -140,7 +139,7 @@ pub fn compose(text: &str) -> Result<Composed<'_>, SyntaxError> {
 /// Reads the value of every document of a text.
 ///
 /// # Errors
-/// Returns where the text is not YAML.
+/// Fails if the text is not valid YAML.
 pub fn values(text: &str) -> Result<Vec<Value>, SyntaxError> {
     let prepared = text::Prepared::new(text);
     Ok(compose::parse(&prepared.body, prepared.padded)?
@@ -152,7 +151,7 @@ pub fn values(text: &str) -> Result<Vec<Value>, SyntaxError> {
 /// Returns the bytes of every document of a text: its content, without separators and what surrounds it.
 ///
 /// # Errors
-/// Returns where the text is not YAML.
+/// Fails if the text is not valid YAML.
 pub fn slices(text: &str) -> Result<Vec<String>, SyntaxError> {
     let prepared = text::Prepared::new(text);
     let documents = compose::parse(&prepared.body, prepared.padded)?;
@@ -162,7 +161,7 @@ pub fn slices(text: &str) -> Result<Vec<String>, SyntaxError> {
         .collect())
 }
 
-/// Says whether two values are the same to Kubernetes: numbers are compared by value.
+/// Returns whether two values are the same to Kubernetes: numbers are compared by value.
 pub fn same(a: &Value, b: &Value) -> bool {
     scalar::same(a, b)
 }

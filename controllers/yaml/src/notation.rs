@@ -1,4 +1,4 @@
-//! Whole numbers in the notation that a person chose: `0644` stays octal when the mode changes.
+//! Preserves integer notation, so that `0644` stays octal when its value changes.
 
 use serde_json::Value;
 
@@ -6,7 +6,7 @@ use super::event::Style;
 use super::scalar::{Meaning, resolve, same};
 use super::tree::{Kind, Node};
 
-/// Writes a number as its predecessor was written. None where that was a decimal, or is nothing to follow.
+/// Formats a number in the notation of the old one; `None` if that was decimal or not an integer.
 pub(crate) fn follow(node: &Node, wanted: &Value) -> Option<String> {
     let Kind::Scalar {
         style: Style::Plain,
@@ -17,7 +17,7 @@ pub(crate) fn follow(node: &Node, wanted: &Value) -> Option<String> {
         return None;
     };
     let written = like(text, wanted.as_u64()?)?;
-    // Who reads the old text as this number reads the new one as the wanted number.
+    // The same parsing rule must give the new number.
     match resolve(&written) {
         Meaning::Value(read) if same(&read, wanted) && !node.tagged => Some(written),
         _ => None,

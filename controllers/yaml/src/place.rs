@@ -1,4 +1,4 @@
-//! Where the fields of a text stand.
+//! Field paths, and their line numbers in a text.
 
 use std::fmt;
 use std::ops::Range;
@@ -8,11 +8,11 @@ use super::event::SyntaxError;
 use super::text::Prepared;
 use super::tree::{Document, Kind, Node};
 
-/// The way to a value from the root of its document. It prints as people write it: `spec.ports[0].name`.
+/// The path from a document's root to a value, displayed as `spec.ports[0].name`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FieldPath(Vec<Step>);
 
-/// One step of the way.
+/// One segment of a path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Step {
     /// Into the value of a key.
@@ -21,7 +21,7 @@ pub enum Step {
     Item(usize),
 }
 
-/// The lines of every field of a text, read once for any number of questions.
+/// An index of the line numbers of all fields in a text.
 #[derive(Debug)]
 pub struct FieldLines {
     documents: Vec<Document>,
@@ -29,14 +29,14 @@ pub struct FieldLines {
     starts: Vec<usize>,
 }
 
-/// A way under construction, as a walk through a value goes down: nothing is copied until it is kept.
+/// A borrowed path built during a traversal. It allocates only when converted to a [`FieldPath`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Way<'a> {
     last: Option<(&'a Way<'a>, BorrowedStep<'a>)>,
 }
 
 impl FieldPath {
-    /// Returns the way through these keys.
+    /// Builds a path from keys.
     pub fn of_keys(keys: &[&str]) -> Self {
         Self(
             keys.iter()
@@ -45,7 +45,7 @@ impl FieldPath {
         )
     }
 
-    /// Returns the way that takes these steps.
+    /// Builds a path from segments.
     pub fn of_steps(steps: Vec<Step>) -> Self {
         Self(steps)
     }
@@ -57,21 +57,21 @@ impl FieldPath {
 }
 
 impl Way<'_> {
-    /// Goes to a key of the mapping that this way leads to.
+    /// Extends the path with a mapping key.
     pub fn key<'b>(&'b self, key: &'b str) -> Way<'b> {
         Way {
             last: Some((self, BorrowedStep::Key(key))),
         }
     }
 
-    /// Goes to an item of the list that this way leads to.
+    /// Extends the path with a list index.
     pub fn item(&self, index: usize) -> Way<'_> {
         Way {
             last: Some((self, BorrowedStep::Item(index))),
         }
     }
 
-    /// Keeps the way.
+    /// Returns the owned path.
     pub fn path(&self) -> FieldPath {
         let way = std::iter::successors(self.last, |(up, _)| up.last);
         let mut steps: Vec<Step> = way
@@ -105,7 +105,7 @@ impl FieldLines {
     /// Reads a text.
     ///
     /// # Errors
-    /// Returns where the text is not YAML.
+    /// Fails if the text is not valid YAML.
     pub fn read(text: &str) -> Result<Self, SyntaxError> {
         let prepared = Prepared::new(text);
         let documents = compose::parse(&prepared.body, prepared.padded)?;
@@ -114,8 +114,7 @@ impl FieldLines {
         Ok(Self { documents, starts })
     }
 
-    /// Returns the line of a field of a document, counted from 1. What the document does not write stands where
-    /// the nearest thing above it does.
+    /// Returns the line of a field, from 1. A missing field gets the line of its nearest ancestor.
     pub fn line_of(&self, document: usize, field: &FieldPath) -> Option<u32> {
         let document = self.documents.get(document)?;
         let keys = field.steps().iter().map(Step::as_place);
@@ -189,7 +188,7 @@ pub(crate) fn offset_of<'a>(
     for step in steps {
         let (start, next) = match (step, &node.kind) {
             (BorrowedStep::Key(key), Kind::Mapping { entries, .. }) => {
-                // Of a key that stands twice the last one counts.
+                // The last of duplicate keys wins.
                 let found = entries
                     .iter()
                     .rev()
@@ -257,7 +256,7 @@ mod tests {
             let found = found.as_ref().map(ToString::to_string);
             assert_eq!(found.as_deref(), field, "{content}");
         }
-        // Of a key that stands twice the last one counts.
+        // The last of duplicate keys wins.
         assert_eq!(places.field_in(1, line("&x").unwrap()), None);
         assert_eq!(places.field_in(1, line("a: 3").unwrap()), Some(path("a")));
         assert_eq!(places.line_of(1, &path("a")), line("a: 3"));

@@ -1,4 +1,4 @@
-//! Strings as YAML scalars on one line, and what a block can hold.
+//! Chooses the quoting of strings, and checks whether a block scalar can represent one.
 
 use super::event::Style;
 use super::layout::Quote;
@@ -44,7 +44,7 @@ pub(crate) fn quoted(text: &str, quote: Quote) -> String {
     }
 }
 
-/// Says whether a literal block can hold the string and give it back unchanged.
+/// Returns whether a literal block can hold the string and give it back unchanged.
 pub(crate) fn fits_block(text: &str) -> bool {
     let readable = |c: char| c == '\n' || c == '\t' || is_printable(c);
     text.contains('\n')
@@ -101,7 +101,7 @@ fn escape(c: char) -> String {
     }
 }
 
-/// Says whether a character may stand in a text as it is, on a line of its own kind. The line breaks that only
+/// Returns whether a character may stand in a text as it is, on a line of its own kind. The line breaks that only
 /// some readers know, and the byte order mark, may not.
 pub(crate) fn is_printable(c: char) -> bool {
     !c.is_control()
@@ -111,7 +111,7 @@ pub(crate) fn is_printable(c: char) -> bool {
         )
 }
 
-/// Says whether the syntax allows the string without quotes. What type it would have is not looked at.
+/// Returns whether the syntax allows the string without quotes. What type it would have is not looked at.
 fn is_plain(text: &str, context: Context) -> bool {
     let Some(first) = text.chars().next() else {
         return false;

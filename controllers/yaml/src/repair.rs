@@ -1,4 +1,4 @@
-//! Other spellings of a document that mean the same and can be edited.
+//! Proposes equivalent, editable rewrites of a document that cannot be edited as it is.
 
 use serde_json::Value;
 
@@ -26,8 +26,7 @@ pub enum RepairKind {
     WrittenAnew,
 }
 
-/// Returns spellings of a document that mean what it means now and hold nothing that makes an edit unsafe, the
-/// smallest change first. What cannot be read for certain has none.
+/// Returns editable rewrites with the same value, smallest change first. An ambiguous document has none.
 pub fn repairs(text: &str, index: usize) -> Vec<Repair> {
     let prepared = Prepared::new(text);
     let Ok(documents) = compose::parse(&prepared.body, prepared.padded) else {

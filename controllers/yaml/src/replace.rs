@@ -1,7 +1,6 @@
-//! A new value in the place of an old one.
+//! Replaces a whole value.
 //!
-//! It takes over quotes, columns and trailing comments of the old one where its kind allows: a comment behind a
-//! value stays on its line, also when the new value goes on below.
+//! The new value keeps the old one's quotes, indentation and trailing comment where its type allows.
 
 use serde_json::Value;
 
@@ -60,7 +59,7 @@ impl Differ<'_> {
         Ok(())
     }
 
-    /// Reads what a scalar's successor keeps of its look.
+    /// Reads the style that a scalar's replacement keeps.
     fn had(&self, node: &Node) -> PreviousStyle {
         match &node.kind {
             Kind::Scalar { style, text, .. } if style.is_block() => PreviousStyle {

@@ -1,7 +1,7 @@
-//! What a plain scalar means to Kubernetes.
+//! Resolves plain scalars as Kubernetes does.
 //!
-//! Kubernetes reads YAML by the 1.1 rules of one library, with that library's habits: `no` is false, `0644` is
-//! 420, `1_000` is a number, `12:30` is text. No other reader agrees in full, so the rules are written down here.
+//! Kubernetes follows one library's reading of YAML 1.1: `no` is false, `0644` is 420, `1_000` is a number and
+//! `12:30` is a string. No other parser agrees fully, so the rules are implemented here.
 
 use serde_json::{Number, Value};
 
@@ -64,7 +64,7 @@ pub(crate) fn resolve(text: &str) -> Meaning {
     })
 }
 
-/// Says whether a reader might take the plain text for something else than a string: Kubernetes itself, or a
+/// Returns whether a reader might take the plain text for something else than a string: Kubernetes itself, or a
 /// reader of YAML 1.2 or of sexagesimal numbers and dates.
 pub(crate) fn is_ambiguous(text: &str) -> bool {
     text == "<<"
@@ -108,7 +108,7 @@ fn shortest(decimal: String, scientific: String) -> String {
     }
 }
 
-/// Says whether two values are the same. Numbers are compared by value: 1000 equals 1e3.
+/// Returns whether two values are the same. Numbers are compared by value: 1000 equals 1e3.
 pub(crate) fn same(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Number(a), Value::Number(b)) => same_number(a, b),
@@ -244,7 +244,7 @@ fn is_base_60(text: &str) -> bool {
     head_ok && middle.iter().all(|part| sixty(part)) && sixty(last)
 }
 
-/// Says whether the text starts like a date, which some readers turn into a time.
+/// Returns whether the text starts like a date, which some readers turn into a time.
 fn looks_like_date(text: &str) -> bool {
     let bytes = text.as_bytes();
     bytes.len() >= 8

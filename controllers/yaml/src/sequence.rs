@@ -1,4 +1,4 @@
-//! Lists: which items stay, go, come and move.
+//! Edits block sequences: keeps, deletes, inserts and moves items.
 
 use std::collections::BTreeMap;
 
@@ -83,8 +83,8 @@ impl Differ<'_> {
         }
     }
 
-    /// Puts items into another order. Each takes its lines with it, and the comments directly above it, and is
-    /// edited on the way (ED-8). The comments above an item that goes stay behind the one before it.
+    /// Reorders items. Each moves with its lines and the comments directly above it, and is edited too. Comments
+    /// above a deleted item stay after the preceding one.
     fn reorder(
         &mut self,
         items: &[Node],

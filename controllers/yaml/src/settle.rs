@@ -1,7 +1,7 @@
-//! A block scalar at the end of a text without a last line break.
+//! Handles a block scalar at the end of a text that has no final newline.
 //!
-//! Its value ends without a line break only because the text does: a line behind it would give it one. Written
-//! with the sign that strips line breaks, it says the same and lets lines follow.
+//! Appending a line would add a newline to its value. Switching it to strip chomping (`|-`) keeps the value and
+//! makes appending safe.
 
 use super::event::Style;
 use super::text::{Prepared, line_end};

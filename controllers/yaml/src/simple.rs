@@ -1,8 +1,8 @@
-//! The layout that most manifests have, read in one go over its lines.
+//! A single-pass fast path for the YAML subset that most manifests use.
 //!
-//! What is read here means to the parser exactly the same; a test compares the two. Whatever is not plainly block
-//! mappings, block lists and scalars of one line or literal blocks is not read here at all, and the parser decides:
-//! anything but ASCII, tabs, anchors, tags, braces, escapes, several lines of plain text, keys that stand twice.
+//! It handles block mappings, block sequences, single-line scalars and literal blocks, and a test checks that it
+//! agrees with the full parser. Anything else falls back to the parser: non-ASCII text, tabs, anchors, tags, flow
+//! style, escapes, multi-line plain scalars and duplicate keys.
 
 use std::ops::ControlFlow;
 
@@ -63,7 +63,7 @@ pub(crate) fn read(text: &str, fields: &[&[&str]]) -> Option<Vec<Reading>> {
     (!readings.is_empty()).then_some(readings)
 }
 
-/// A line that says something: neither blank nor a comment.
+/// A line that is neither blank nor a comment.
 #[derive(Debug, Clone, Copy)]
 struct Line<'a> {
     indent: usize,
@@ -130,7 +130,7 @@ impl<'b> Watched<'_, 'b> {
     }
 }
 
-/// Reads lines one after the other. Each of its functions answers nothing where the text is not simple.
+/// The line reader. Its methods return `None` if the text needs the full parser.
 struct Reader<'a> {
     text: &'a str,
     at: usize,
@@ -341,7 +341,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Says whether nothing or only a comment stands behind a colon or a dash.
+/// Returns whether nothing or only a comment stands behind a colon or a dash.
 fn is_absent(rest: &str) -> bool {
     rest.is_empty() || rest.starts_with('#')
 }
@@ -404,7 +404,7 @@ fn double_quoted(text: &str) -> Option<String> {
     ends(rest).then(|| value.to_owned())
 }
 
-/// Says whether nothing but a comment stands behind a quoted scalar.
+/// Returns whether nothing but a comment stands behind a quoted scalar.
 fn ends(rest: &str) -> bool {
     rest.is_empty() || rest.starts_with(" #") || without_comment(rest).is_empty()
 }

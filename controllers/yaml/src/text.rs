@@ -1,4 +1,4 @@
-//! Lines and blanks of a text: where things start and end.
+//! Helpers for lines, columns and whitespace.
 
 /// The mark that some editors put before the first character.
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
@@ -154,7 +154,7 @@ pub(crate) fn column(text: &str, at: usize) -> usize {
     text[line_start(text, at)..at].chars().count()
 }
 
-/// Says whether only spaces stand before the byte on its line.
+/// Returns whether only spaces stand before the byte on its line.
 pub(crate) fn starts_line(text: &str, at: usize) -> bool {
     text[line_start(text, at)..at]
         .bytes()

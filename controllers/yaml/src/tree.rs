@@ -1,8 +1,7 @@
-//! The documents of a text as nodes with byte positions.
+//! The syntax tree: nodes with values and byte positions, built by `compose`.
 //!
-//! Nodes know where they stand and what they mean; `compose` makes them, and nothing here changes text. A
-//! document that cannot be edited without risk is still read, so that its identity is known; what is wrong with
-//! it is kept in [`Document::problem`].
+//! A document that is unsafe to edit is still parsed, so that its identity is known. The reason is in
+//! [`Document::problem`].
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -23,12 +22,12 @@ pub struct Document {
 }
 
 impl Document {
-    /// Says whether it holds nothing, or comments only.
+    /// Returns whether it holds nothing, or comments only.
     pub fn is_empty(&self) -> bool {
         self.root.is_missing() && self.root.properties.is_none()
     }
 
-    /// Says whether it means a value.
+    /// Returns whether it means a value.
     pub fn means(&self, value: &Value) -> bool {
         match self.problem {
             None => self.root.equals(value),
@@ -181,7 +180,7 @@ impl Node {
             .map_or(self.end, |range| range.end.max(self.end))
     }
 
-    /// Says whether nothing stands where the value would be.
+    /// Returns whether nothing stands where the value would be.
     pub fn is_missing(&self) -> bool {
         self.start == self.end
             && matches!(
@@ -193,7 +192,7 @@ impl Node {
             )
     }
 
-    /// Says whether the node is a mapping or a list in lines of its own.
+    /// Returns whether the node is a mapping or a list in lines of its own.
     pub fn is_block_collection(&self) -> bool {
         match &self.kind {
             Kind::Mapping { flow, .. } | Kind::Sequence { flow, .. } => !flow,

@@ -1,39 +1,36 @@
-//! What each gate of a GitTarget knows.
+//! The states of a GitTarget's gates.
 
 use model::Refusal;
 
 /// Whether an object that the target uses is Ready.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReadyGate {
-    /// It is.
     Ready,
-    /// It is not, for this reason, in its own words.
     NotReady {
-        /// What it says about itself.
+        /// The message of its own `Ready` condition.
         message: String,
     },
-    /// The target may not use it, so nobody looked.
+    /// Not checked, because the target's configuration is invalid.
     NotChecked,
 }
 
 /// Whether sensitive objects can be encrypted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EncryptionGate {
-    /// No encryption is turned on.
+    /// Encryption is off.
     NotRequired,
     /// The recipients are known.
     Ready {
-        /// For whom, and what a person still has to do.
+        /// The recipients, and any action that the user still has to take.
         message: String,
     },
     /// It is configured and does not work.
     Problem {
-        /// What kind of problem.
         kind: EncryptionProblem,
         /// What to do about it.
         message: String,
     },
-    /// Nobody looked.
+    /// Not checked, because the target's configuration is invalid.
     NotChecked,
 }
 
@@ -42,7 +39,7 @@ pub enum EncryptionGate {
 pub enum EncryptionProblem {
     /// The Secret does not exist.
     MissingSecret,
-    /// The Secret or the settings hold something that is no recipient.
+    /// The Secret or the spec contains an invalid key.
     InvalidConfig,
     /// The Secret does not exist and may not be made.
     SecretCreateDisabled,
@@ -55,30 +52,28 @@ pub enum EncryptionProblem {
 pub enum SourceGate {
     /// It is the operator's own cluster.
     LocalCluster,
-    /// It answers.
     Reachable,
-    /// It does not.
     Unreachable {
-        /// What happened.
+        /// The connection error.
         message: String,
     },
     /// It refuses the credential.
     AuthenticationFailed {
-        /// What it said.
+        /// The server's message.
         message: String,
     },
     /// The credential may not read what it must.
     AccessDenied {
-        /// What it said.
+        /// The server's message.
         message: String,
     },
-    /// Its types are not read yet.
+    /// API discovery has not finished.
     AwaitingDiscovery,
-    /// Nobody looked.
+    /// Not checked yet.
     NotChecked,
 }
 
-/// How the watches of the target do.
+/// The state of the target's watches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StreamGate {
     /// No rule names the target.
@@ -91,9 +86,9 @@ pub enum StreamGate {
         tracked: usize,
         /// How many are past their initial replay.
         running: usize,
-        /// What is in the way of those that cannot run.
+        /// The errors of the watches that cannot run.
         blocked: Vec<StreamTrouble>,
-        /// Whether they wait because the branch takes nothing in.
+        /// Whether the branch has paused its intake.
         intake_paused: bool,
     },
     /// Nothing is watched yet.
@@ -120,7 +115,7 @@ pub enum StreamTrouble {
 pub enum PathGate {
     /// The last scan accepted it.
     Accepted,
-    /// It did not; the first refusal names the reason.
+    /// It was refused. The first refusal supplies the reason.
     Refused {
         /// The first refusal.
         first: Box<Refusal>,
@@ -131,12 +126,10 @@ pub enum PathGate {
     NotChecked,
 }
 
-/// Whether Git and the cluster agree where they must.
+/// Whether the rendered folder agrees with the live objects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RenderGate {
-    /// They do.
     Matches,
-    /// They do not.
     Differs {
         /// Where, and who can change it.
         message: String,
@@ -145,7 +138,7 @@ pub enum RenderGate {
     Rechecking,
 }
 
-/// Since when nothing can be published, and why.
+/// A period in which pushes fail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outage {
     /// When it began, in RFC 3339.

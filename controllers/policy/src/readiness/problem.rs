@@ -1,4 +1,4 @@
-//! What can be wrong with the configuration of a GitTarget, and what to do about it.
+//! Configuration problems of a GitTarget, with their remedies.
 
 use model::{FolderPath, GitBranchKey, KubeProviderKey, Namespace, Refusal, TargetKey};
 
@@ -27,7 +27,7 @@ pub enum TargetProblem {
         /// Its folder.
         path: FolderPath,
     },
-    /// Templates, windows or placement that cannot work, one text for each.
+    /// Invalid templates, windows or placement, with one message each.
     InvalidConfig(Vec<String>),
 }
 

@@ -22,7 +22,8 @@ const GITHUB_APP: [&str; 3] = [
     "githubAppPrivateKey",
 ];
 
-/// Reads one credential. The order is SSH key, password, bearer token; a value that is empty counts as absent.
+/// Reads a credential. An SSH key takes precedence over a password, and that over a bearer token. Empty values
+/// count as absent.
 pub(super) fn read(data: &SecretData) -> Result<Credential, CredentialError> {
     if let Some(key) = first_present(data, &CLIENT_CERTIFICATES) {
         return Err(CredentialError::ClientCertificate { key });
@@ -68,7 +69,7 @@ fn token(data: &SecretData) -> Result<Credential, CredentialError> {
     if let Some(key) = first_present(data, &GITHUB_APP) {
         return Err(CredentialError::GitHubApp { key });
     }
-    // A Secret that only adds a certificate authority leaves us anonymous, which is a complete answer.
+    // A Secret with only a CA is valid and means anonymous access.
     if matches!(TlsTrust::from_secret_data(data)?, TlsTrust::SystemAnd(_)) {
         return Ok(Credential::Anonymous);
     }
@@ -81,7 +82,7 @@ fn first_present(data: &SecretData, keys: &[&'static str]) -> Option<&'static st
         .find(|key| data.get(*key).is_some_and(|value| !value.is_empty()))
 }
 
-/// Returns a value without the line end that files and editors add and no password has.
+/// Returns a value without its trailing newline.
 fn text(data: &SecretData, key: &'static str) -> Result<Option<String>, CredentialError> {
     let Some(value) = data.get(key) else {
         return Ok(None);

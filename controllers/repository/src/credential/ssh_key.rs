@@ -1,4 +1,4 @@
-//! The private key by which an SSH host knows us.
+//! The private key for SSH authentication.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,15 +8,15 @@ use russh::keys::{Algorithm, HashAlg, PrivateKey};
 use super::CredentialError;
 use crate::private_key::{self, KeyProblem};
 
-/// A private key, readable and without its passphrase. It is never printed.
+/// A decrypted private key. It is never printed.
 #[derive(Clone, PartialEq)]
 pub struct SshKey(Arc<PrivateKey>);
 
 impl Eq for SshKey {}
 
 impl SshKey {
-    /// Reads a private key from PEM text: OpenSSH's own form, PKCS#1, SEC1 or PKCS#8. A passphrase that the
-    /// key does not need is not looked at.
+    /// Parses a PEM private key in OpenSSH, PKCS#1, SEC1 or PKCS#8 format. The passphrase of an unencrypted key is
+    /// ignored.
     pub(super) fn read(
         pem: &str,
         passphrase: Option<&str>,
@@ -39,7 +39,7 @@ impl SshKey {
         Ok(Self(Arc::new(decoded)))
     }
 
-    /// Returns the fingerprint of the public key, by which people recognise it.
+    /// Returns the fingerprint of the public key.
     pub fn fingerprint(&self) -> String {
         self.0.fingerprint(HashAlg::Sha256).to_string()
     }
@@ -55,7 +55,7 @@ impl fmt::Debug for SshKey {
     }
 }
 
-/// Says whether keys of this kind sign by themselves: those on a token need its owner, DSA is not safe.
+/// Returns whether the algorithm is usable. Hardware-backed keys and DSA are not.
 fn can_sign(algorithm: &Algorithm) -> bool {
     matches!(
         algorithm,

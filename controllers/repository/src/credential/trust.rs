@@ -1,4 +1,4 @@
-//! Certificate authorities beyond those of the system (D37).
+//! Custom certificate authorities, trusted in addition to the system's.
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use super::{CredentialError, SecretData};
 /// The key that Kubernetes and Flux use, then Flux's older one.
 const CA_KEYS: [&str; 2] = ["ca.crt", "caFile"];
 
-/// Whom we believe when a server shows its certificate.
+/// The certificate authorities trusted for a Git host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TlsTrust {
     /// The authorities of the system.
     System,
-    /// Those and the ones of a Secret.
+    /// The system's authorities, and those from a Secret.
     SystemAnd(CaBundle),
 }
 
@@ -24,10 +24,10 @@ pub enum TlsTrust {
 pub struct CaBundle(Arc<[CertificateDer<'static>]>);
 
 impl TlsTrust {
-    /// Reads the certificate authorities of a Secret.
+    /// Reads the certificate authorities from a Secret.
     ///
     /// # Errors
-    /// Returns the key whose value holds no certificate.
+    /// Returns the name of the key whose value contains no certificate.
     pub fn from_secret_data(data: &SecretData) -> Result<Self, CredentialError> {
         for key in CA_KEYS {
             match data.get(key) {

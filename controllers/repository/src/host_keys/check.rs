@@ -1,4 +1,4 @@
-//! The judgement about the key that a host shows.
+//! Verifies the host key that an SSH server presents.
 
 use russh::keys::ssh_key::certificate::CertType;
 use russh::keys::ssh_key::public::KeyData;
@@ -8,7 +8,7 @@ use super::line::{Line, Role};
 use super::{HostAddress, KnownHosts, pattern};
 use crate::text;
 
-/// What a host shows to prove who it is. That it owns the key is proved already.
+/// The key or certificate that a host presents. Possession of the private key is already proven.
 pub(crate) enum PresentedKey<'a> {
     Key(&'a PublicKey),
     Certificate(&'a Certificate),
@@ -21,19 +21,16 @@ pub(crate) struct Preference {
     pub(crate) certificates: Vec<Algorithm>,
 }
 
-/// A host key that is not believed. The message is safe to show and tells what to do.
+/// A rejected host key. The message is safe to show and includes the remedy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HostKeyError {
-    /// Nothing at all is known about host keys.
+    /// No host keys are configured.
     #[error(
         "the host key of {host} cannot be checked: no known_hosts is given; put its line into the \
          Secret's known_hosts or name a ConfigMap in spec.knownHostsRef"
     )]
-    NothingKnown {
-        /// The host.
-        host: String,
-    },
-    /// No line is about the host, or none is about its kind of key.
+    NothingKnown { host: String },
+    /// No line matches the host and its key type.
     #[error(
         "the host key of {host} is not known: it shows {shown}, and known_hosts of {origin} {instead}; \
          compare the fingerprint with the one that the host publishes, then add its line"
@@ -41,25 +38,24 @@ pub enum HostKeyError {
     Unknown {
         /// The host, as its line must name it.
         host: String,
-        /// The kind of key and its fingerprint.
+        /// The key type and fingerprint.
         shown: String,
-        /// Where the known hosts come from.
+        /// The source of the known hosts.
         origin: String,
-        /// What is known instead.
+        /// A description of the keys that are known.
         instead: String,
     },
-    /// The host had another key of this kind.
+    /// A different key of this type is known for the host.
     #[error(
         "the host key of {host} is not the known one: it shows {shown}, which is not the key in line \
          {line} of known_hosts of {origin}; somebody may stand in between, or the host changed its key: \
          then replace the line"
     )]
     Changed {
-        /// The host.
         host: String,
-        /// The kind of key and its fingerprint.
+        /// The key type and fingerprint.
         shown: String,
-        /// Where the known hosts come from.
+        /// The source of the known hosts.
         origin: String,
         /// The line with the other key.
         line: usize,
@@ -69,26 +65,24 @@ pub enum HostKeyError {
         "the host key of {host} is revoked: line {line} of known_hosts of {origin} revokes {shown}"
     )]
     Revoked {
-        /// The host.
         host: String,
-        /// The kind of key and its fingerprint.
+        /// The key type and fingerprint.
         shown: String,
-        /// Where the known hosts come from.
+        /// The source of the known hosts.
         origin: String,
         /// The line that revokes it.
         line: usize,
     },
-    /// The host's certificate comes from a known authority and is still not good.
+    /// The host certificate names a known authority but is invalid.
     #[error("the host certificate of {host} is not accepted: {problem}")]
     Certificate {
-        /// The host.
         host: String,
         /// What is wrong with it.
         problem: String,
     },
 }
 
-/// Every kind of host key that is safe enough. RSA never signs with SHA-1.
+/// The accepted host key algorithms. RSA with SHA-1 is excluded.
 const ALGORITHMS: [Algorithm; 6] = [
     Algorithm::Ed25519,
     Algorithm::Ecdsa {
@@ -109,7 +103,7 @@ const ALGORITHMS: [Algorithm; 6] = [
 ];
 
 impl Preference {
-    /// Returns what to ask for when nothing is known.
+    /// Returns the preference for a host without known keys.
     pub(crate) fn any() -> Self {
         Self {
             keys: ALGORITHMS.to_vec(),
@@ -119,8 +113,8 @@ impl Preference {
 }
 
 impl KnownHosts {
-    /// Says which key a host should show: one of a kind that is known, if it has one. Certificates are asked
-    /// for only where an authority could vouch for one.
+    /// Returns the algorithms to offer, known key types first. Certificates are offered only if an authority
+    /// matches the host.
     pub(crate) fn preference(&self, host: &HostAddress) -> Preference {
         let names = host.names();
         let known: Vec<&KeyData> = self
@@ -128,7 +122,7 @@ impl KnownHosts {
             .map(|line| line.key.key_data())
             .collect();
         let mut keys = ALGORITHMS.to_vec();
-        // The sort is stable, so that the order of safety stands within each half.
+        // The stable sort keeps the order of preference within each group.
         keys.sort_by_key(|algorithm| !known.iter().any(|key| is_kind(key, algorithm)));
         let certificates = match self.about(&names, Role::Authority).next() {
             Some(_) => ALGORITHMS.to_vec(),
@@ -137,7 +131,7 @@ impl KnownHosts {
         Preference { keys, certificates }
     }
 
-    /// Judges what a host shows. `now` is in seconds since 1970.
+    /// Verifies a presented key. `now` is a Unix timestamp in seconds.
     pub(crate) fn check(
         &self,
         host: &HostAddress,
@@ -156,7 +150,7 @@ impl KnownHosts {
                     .about(&host.names(), Role::Authority)
                     .any(|line| line.key.key_data() == authority);
                 if !vouched {
-                    // As good as a bare key, which may be known by itself.
+                    // Fall back to the plain key, which may be known itself.
                     return self.check_key(host, certificate.public_key());
                 }
                 check_certificate(host, certificate, now).map_err(|problem| {
@@ -197,7 +191,7 @@ impl KnownHosts {
     }
 
     fn refuse_revoked(&self, host: &HostAddress, keys: &[&KeyData]) -> Result<(), HostKeyError> {
-        // Here a line without the port counts too: it can only take trust away.
+        // A revocation without a port applies to every port.
         let mut names = host.names();
         names.push(host.host().to_owned());
         let revoking = self
@@ -242,8 +236,7 @@ impl KnownHosts {
     }
 }
 
-/// Judges a certificate that names a known authority. Its signature comes first: until then its words are
-/// anybody's.
+/// Verifies a certificate that names a known authority. The signature is checked before any other field is trusted.
 fn check_certificate(
     host: &HostAddress,
     certificate: &Certificate,
@@ -253,7 +246,7 @@ fn check_certificate(
         return Err("its signature uses SHA-1".to_owned());
     }
     let authority = certificate.signature_key().fingerprint(HashAlg::Sha256);
-    // At its own first second, so that only the signature can be at fault.
+    // Validate at its start time, so that only the signature can fail.
     certificate
         .validate_at(certificate.valid_after(), [&authority])
         .map_err(|_| "its signature is wrong".to_owned())?;
@@ -281,7 +274,7 @@ fn check_certificate(
     Ok(())
 }
 
-/// Says whether a key signs with an algorithm.
+/// Returns whether a key signs with an algorithm.
 fn is_kind(key: &KeyData, algorithm: &Algorithm) -> bool {
     match algorithm {
         Algorithm::Rsa { .. } => key.is_rsa(),

@@ -1,35 +1,35 @@
-//! One line of known hosts.
+//! Parses one line of `known_hosts`.
 
 use russh::keys::ssh_key::PublicKey;
 use russh::keys::ssh_key::known_hosts::HostPatterns;
 
-/// A line that is about a key.
+/// A parsed `known_hosts` entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Line {
-    /// Its place in the text, from 1.
+    /// The line number, from 1.
     pub(super) number: usize,
     pub(super) role: Role,
     pub(super) hosts: HostPatterns,
     pub(super) key: PublicKey,
 }
 
-/// What a line says about its key.
+/// The marker of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// It is the host's own.
+    /// A plain host key.
     Host,
-    /// It signs the host's certificate.
+    /// `@cert-authority`: the key signs host certificates.
     Authority,
-    /// It must not be believed, whatever other lines say.
+    /// `@revoked`: the key is rejected even if another line accepts it.
     Revoked,
 }
 
 /// A line that cannot be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unreadable {
-    /// It would revoke a key.
+    /// A `@revoked` line.
     Revocation,
-    /// It would add one.
+    /// Any other line.
     Other,
 }
 

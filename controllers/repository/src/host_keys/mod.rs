@@ -1,9 +1,8 @@
-//! Which SSH host keys we believe: the known hosts of OpenSSH, without I/O.
+//! SSH host key verification against OpenSSH's `known_hosts` format, without I/O.
 //!
-//! `line` reads one line, `pattern` says whether a line is about a host, `check` judges the key that a host
-//! shows. It follows OpenSSH except where that would believe more than was written: a host on another port
-//! needs a line with that port, a `@revoked` line that cannot be read spoils the whole text, and a host
-//! certificate must name the host.
+//! `line` parses an entry, `pattern` matches it to a host, and `check` verifies the presented key. This is stricter
+//! than OpenSSH in three ways: a non-default port needs an entry with that port, an unparsable `@revoked` line
+//! invalidates the whole file, and a host certificate must name the host.
 
 mod check;
 mod line;
@@ -16,18 +15,18 @@ use model::RepositoryUrl;
 pub use check::HostKeyError;
 pub(crate) use check::{Preference, PresentedKey};
 
-/// Whose host key is accepted.
+/// The SSH host keys that are accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HostKeyTrust {
-    /// Nobody's, so no SSH host is reached.
+    /// None, so every SSH connection is refused.
     Nobody,
-    /// Those that are known.
+    /// The keys in `known_hosts`.
     Known(KnownHosts),
-    /// Everybody's, which protects from nothing.
+    /// Any key. This is insecure.
     Anybody,
 }
 
-/// Known host keys, with the name of the place that they come from.
+/// Parsed `known_hosts`, with its source for error messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KnownHosts {
     origin: Arc<str>,
@@ -35,30 +34,30 @@ pub struct KnownHosts {
     skipped: Arc<[usize]>,
 }
 
-/// A text that says nothing reliable about host keys.
+/// Unusable `known_hosts` content.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KnownHostsError {
-    /// It is not text.
+    /// The content is not text.
     #[error("known_hosts of {origin} is not UTF-8 text")]
     NotText {
-        /// Where it comes from.
+        /// The source of the content.
         origin: String,
     },
-    /// It has lines, and none is one of known hosts.
+    /// None of the lines is a valid entry.
     #[error(
         "known_hosts of {origin} has no line that can be read: each is a host, a key type and a key, as \
          ssh-keyscan prints them"
     )]
     Nothing {
-        /// Where it comes from.
+        /// The source of the content.
         origin: String,
     },
-    /// A key is revoked, and which one cannot be read.
+    /// A `@revoked` line cannot be parsed.
     #[error(
         "line {line} of known_hosts of {origin} revokes a key that cannot be read: repair the line"
     )]
     Revocation {
-        /// Where it comes from.
+        /// The source of the content.
         origin: String,
         /// The number of the line.
         line: usize,
@@ -72,14 +71,14 @@ pub(crate) struct HostAddress {
     port: u16,
 }
 
-/// The port that lines leave out.
+/// The default port, which entries omit.
 const SSH_PORT: u16 = 22;
 
 impl KnownHosts {
-    /// Reads a text of known hosts. Lines that cannot be read are skipped and remembered.
+    /// Parses `known_hosts`. Invalid lines are skipped and recorded.
     ///
     /// # Errors
-    /// Fails when no line can be read or when a line that revokes a key cannot.
+    /// Fails if no line is valid or a `@revoked` line is invalid.
     pub fn parse(text: &[u8], origin: &str) -> Result<Self, KnownHostsError> {
         let origin_name = || origin.to_owned();
         let text = std::str::from_utf8(text).map_err(|_| KnownHostsError::NotText {
@@ -118,7 +117,7 @@ impl KnownHosts {
         &self.skipped
     }
 
-    /// Returns the name of the place that the keys come from.
+    /// Returns the source of the keys.
     pub fn origin(&self) -> &str {
         &self.origin
     }
@@ -153,7 +152,7 @@ impl HostAddress {
         format!("[{}]:{}", self.host, self.port)
     }
 
-    /// Returns every name under which a line is about this host.
+    /// Returns every name by which an entry can match this host.
     fn names(&self) -> Vec<String> {
         let mut names = vec![self.name_with_port()];
         if self.port == SSH_PORT {

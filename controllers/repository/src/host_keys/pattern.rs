@@ -1,10 +1,10 @@
-//! Whether the hosts of a line include a host.
+//! Matches the host patterns of a `known_hosts` entry.
 
 use hmac::{Hmac, KeyInit, Mac};
 use russh::keys::ssh_key::known_hosts::HostPatterns;
 use sha1::Sha1;
 
-/// Says whether a line is about a host that has these names.
+/// Returns whether an entry matches any of a host's names.
 pub(super) fn matches(hosts: &HostPatterns, names: &[String]) -> bool {
     match hosts {
         HostPatterns::HashedName { salt, hash } => {
@@ -14,7 +14,7 @@ pub(super) fn matches(hosts: &HostPatterns, names: &[String]) -> bool {
     }
 }
 
-/// One negated pattern that fits excludes the host, wherever it stands.
+/// A matching negated pattern excludes the host, regardless of its position.
 fn matches_patterns(patterns: &[String], names: &[String]) -> bool {
     let fits = |pattern: &str| {
         let pattern = pattern.to_lowercase();
@@ -39,11 +39,11 @@ fn is_hash_of(name: &str, salt: &[u8], hash: &[u8]) -> bool {
     mac.verify_slice(hash).is_ok()
 }
 
-/// Matches `*` (any text) and `?` (any one byte); everything else stands for itself.
+/// Matches `*` (any string) and `?` (any byte); other characters are literal.
 pub(super) fn matches_wildcards(pattern: &str, name: &str) -> bool {
     let (pattern, name) = (pattern.as_bytes(), name.as_bytes());
     let (mut at, mut read) = (0, 0);
-    // Where to go on when the text behind the last star does not fit: the star swallows one byte more.
+    // The backtracking point: on a mismatch, the last `*` consumes one more byte.
     let mut retry = None;
     while read < name.len() {
         match pattern.get(at) {

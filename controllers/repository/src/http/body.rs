@@ -1,4 +1,4 @@
-//! The body of an answer as a blocking, bounded reader.
+//! An HTTP response body as a blocking, bounded reader.
 
 use std::io::{self, BufRead, Read};
 
@@ -8,7 +8,7 @@ use super::exchange::from_reqwest;
 use crate::error::RemoteError;
 use crate::session::{Answer, AnswerLimit, Failure, Waiter};
 
-/// Reads an answer while it arrives. At most one chunk is in memory.
+/// Streams a response. At most one chunk is in memory.
 pub(crate) struct AnswerReader {
     response: reqwest::Response,
     waiter: Waiter,
@@ -35,7 +35,7 @@ impl AnswerReader {
         }
     }
 
-    /// Fetches the next chunk; an empty one stands for the end.
+    /// Reads the next chunk; an empty one means the end.
     fn advance(&mut self) -> io::Result<()> {
         const PHASE: &str = "the rest of the answer";
         let response = &mut self.response;
@@ -55,13 +55,13 @@ impl AnswerReader {
 }
 
 impl Answer for AnswerReader {
-    /// Reads past the end of what was parsed, so that the connection can serve the next request. What a
-    /// server sends after its last packet is not looked at, and one that goes on is hung up on.
+    /// Drains the rest of the body so that the connection can be reused. If the server keeps sending, the
+    /// connection is dropped.
     fn finish(mut self) {
         const TIMEOUT: u64 = 64 * 1024;
         let rest = io::copy(&mut self.by_ref().take(TIMEOUT), &mut io::sink());
         if rest.is_err() {
-            // The parsed part is complete; that the rest fails is nobody's failure.
+            // The parsed part is complete, so an error here does not matter.
             drop(self.failure.take());
         }
     }

@@ -1,4 +1,4 @@
-//! Our conversation behind the trait through which gix's fetch speaks HTTP.
+//! Adapts our HTTP session to the backend trait of gix's fetch.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -11,8 +11,8 @@ use super::body::AnswerReader;
 use super::exchange::Exchange;
 use crate::session::{Failure, Session};
 
-/// Lets gix speak through an [`Exchange`]. Addresses and headers that gix proposes are not looked at: the
-/// exchange knows its server, and only it may decide where the credential goes.
+/// Routes gix's requests through an [`Exchange`]. The URLs and headers from gix are ignored, so that only the
+/// exchange decides where the credential is sent.
 pub(crate) struct GixHttp {
     exchange: Rc<RefCell<Exchange>>,
     failure: Failure,
@@ -35,7 +35,7 @@ impl GixHttp {
     }
 }
 
-/// A request that is sent when its answer is first looked at, because only then is its body complete.
+/// A request that is sent when its response is first read, because only then is its body complete.
 pub(crate) struct Request {
     exchange: Rc<RefCell<Exchange>>,
     body: Vec<u8>,
@@ -62,7 +62,7 @@ impl Request {
 /// Collects what gix writes.
 pub(crate) struct RequestBody(Rc<RefCell<Request>>);
 
-/// Hands gix what arrives. The bytes are copied out, because gix holds the request and its answer at once.
+/// The response body for gix. It is copied because gix holds the request and the response at the same time.
 pub(crate) struct AnswerBody {
     request: Rc<RefCell<Request>>,
     copied: Vec<u8>,

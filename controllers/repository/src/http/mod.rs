@@ -1,7 +1,7 @@
 //! Git over HTTP(S).
 //!
-//! `redirect` holds the rules of where a credential may go, `exchange` the [`HttpRemote`] and one conversation
-//! with it, `body` the answer as a blocking reader, `gix_backend` the same conversation as gix's fetch wants it.
+//! `exchange` has the [`HttpRemote`] and its sessions, `redirect` the redirect policy, `body` the response reader,
+//! and `gix_backend` the adapter for gix's fetch.
 
 mod body;
 mod exchange;

@@ -1,4 +1,4 @@
-//! Where a redirect may lead, and where the credential may go.
+//! The redirect policy: which redirects are followed, and where the credential is sent.
 
 use reqwest::Url;
 
@@ -27,7 +27,7 @@ impl Base {
         format!("{}/{below}", self.0.as_str().trim_end_matches('/'))
     }
 
-    /// Says whether scheme, host and port are the same, so that a credential may be shown to both.
+    /// Returns whether scheme, host and port are equal, so that the credential may be sent to both.
     pub(super) fn same_origin(&self, other: &Self) -> bool {
         self.0.scheme() == other.0.scheme()
             && self.0.host_str() == other.0.host_str()

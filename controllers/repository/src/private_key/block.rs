@@ -1,31 +1,31 @@
-//! One private key out of a text.
+//! Extracts one PEM private key from a string.
 //!
-//! Decoders differ in what they skip, and what one of them judges another one may not open. So the key is cut out here,
-//! once, strictly, and nobody reads anything else of the text.
+//! Decoders differ in what they skip, so one could validate a different key than another one decrypts. The key is
+//! therefore extracted once, strictly, and the decoders see nothing else.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use zeroize::Zeroizing;
 
-/// What a key of PKCS#1 or SEC1 may say before its content: how it is encrypted.
+/// The encryption headers allowed in PKCS#1 and SEC1 keys.
 const HEADERS: [&str; 2] = ["Proc-Type:", "DEK-Info:"];
-/// Keys end with these words, whatever is before them.
+/// The suffix of every private key label.
 const KEY: &str = "PRIVATE KEY";
-/// As long as every tool writes its lines.
+/// The usual PEM line length.
 const LINE: usize = 64;
 
-/// A key between its marks.
+/// A PEM block.
 pub(super) struct Block<'a> {
-    /// What the marks call it.
+    /// The label of the `BEGIN` line.
     pub(super) label: &'a str,
     headers: Vec<&'a str>,
     body: Zeroizing<String>,
 }
 
 impl<'a> Block<'a> {
-    /// Returns the first private key of a text; `None` where there is none that is whole and nothing else.
+    /// Returns the first private key; `None` if there is no complete, well-formed one.
     pub(super) fn of(text: &'a str) -> Option<Self> {
-        // Files from other systems and indented manifests bring space that is no part of the key.
+        // Tolerate CRLF and indentation.
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         let label = lines.by_ref().find_map(|line| {
             let label = line.strip_prefix("-----BEGIN ")?.strip_suffix("-----")?;
@@ -65,7 +65,7 @@ impl<'a> Block<'a> {
             .map(Zeroizing::new)
     }
 
-    /// Returns the key as a text that holds nothing else.
+    /// Returns the block as normalized PEM.
     pub(super) fn text(&self) -> Zeroizing<String> {
         let mut text = Zeroizing::new(String::with_capacity(self.body.len() * 2 + 200));
         text.push_str("-----BEGIN ");

@@ -1,6 +1,6 @@
-//! Private keys as people keep them: PEM of OpenSSH, PKCS#1, SEC1 or PKCS#8, encrypted or not.
+//! Parses PEM private keys in OpenSSH, PKCS#1, SEC1 or PKCS#8 format, encrypted or not.
 //!
-//! `block` cuts the key out of its text, `cost` judges what its passphrase would take to try.
+//! `block` extracts the key, and `cost` limits the work of decrypting it.
 
 mod block;
 mod cost;
@@ -14,7 +14,7 @@ use cost::{is_too_slow, is_too_slow_pkcs8};
 
 /// The form that `ssh-keygen` writes.
 const OPENSSH: &str = "OPENSSH PRIVATE KEY";
-/// PKCS#8; the second is what an encrypted one should be called.
+/// The PKCS#8 labels, plain and encrypted.
 const PKCS8: [&str; 2] = ["PRIVATE KEY", "ENCRYPTED PRIVATE KEY"];
 /// The one encryption of PKCS#1 that is understood.
 const KNOWN_ENCRYPTION: &str = "AES-128-CBC,";
@@ -22,19 +22,19 @@ const KNOWN_ENCRYPTION: &str = "AES-128-CBC,";
 /// Why a private key cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KeyProblem {
-    /// There is none in the text, or it is damaged.
+    /// The key is missing or malformed.
     Unreadable,
-    /// It is encrypted and nobody told the passphrase.
+    /// The key is encrypted and no passphrase was given.
     NeedsPassphrase,
-    /// The passphrase is another one.
+    /// The passphrase is wrong.
     WrongPassphrase,
-    /// It is made to take very long to decrypt.
+    /// The key derivation exceeds the cost limits.
     TooSlow,
-    /// It was encrypted in a way that is not understood.
+    /// The encryption scheme is not supported.
     OldEncryption,
 }
 
-/// Reads a private key, and opens it where it is encrypted. A passphrase that the key does not need is not looked at.
+/// Parses a private key and decrypts it if needed. The passphrase of an unencrypted key is ignored.
 pub(crate) fn read(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, KeyProblem> {
     let passphrase = passphrase.filter(|one| !one.is_empty());
     let block = Block::of(text).ok_or(KeyProblem::Unreadable)?;
@@ -48,7 +48,7 @@ pub(crate) fn read(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, K
     let encryption = block.header("DEK-Info:");
     let is_encrypted = slow.is_some() || encryption.is_some();
     match (is_encrypted, passphrase) {
-        // Called encrypted, and nobody knows how.
+        // Labelled as encrypted, but without a recognizable scheme.
         (false, _) if block.label == PKCS8[1] => return Err(KeyProblem::Unreadable),
         (true, None) => return Err(KeyProblem::NeedsPassphrase),
         (true, Some(_)) if slow == Some(true) => return Err(KeyProblem::TooSlow),
@@ -57,7 +57,7 @@ pub(crate) fn read(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, K
         }
         _ => {}
     }
-    // A passphrase that nothing needs would be taken for a wrong one.
+    // The decoder would report an unneeded passphrase as wrong.
     let passphrase = passphrase.filter(|_| is_encrypted);
     decode_secret_key(&block.text(), passphrase).map_err(|_| match is_encrypted {
         true => KeyProblem::WrongPassphrase,

@@ -1,4 +1,4 @@
-//! The judgements of a push, as functions of what the server said.
+//! Classifies the server's responses during a push. Pure.
 
 use model::CommitId;
 
@@ -10,27 +10,27 @@ use crate::session::{CallError, Sent};
 use crate::text;
 use crate::wire::refs::Capabilities;
 
-/// Why a server did not move the branch.
+/// The server's rejection of a ref update.
 pub(super) struct Rejection<'a> {
     /// The reason in the report.
     pub(super) reason: &'a str,
-    /// Whether the objects were taken.
+    /// Whether the pack was accepted.
     pub(super) unpacked: bool,
-    /// What it said beside the report, fit to be shown.
+    /// The sanitized side-band messages.
     pub(super) words: &'a str,
 }
 
-/// Reasons by which Git itself says that it could not, as opposed to would not, move a branch.
+/// Git's own reasons for a failed ref update, as opposed to a policy rejection.
 const TRANSIENT_REASONS: [&str; 4] = [
     "failed to update ref",
     "failed to lock",
     "atomic transaction failed",
     "transaction failed to start",
 ];
-/// The reason by which Git says that objects below our commit are missing.
+/// Git's reason for missing ancestor objects.
 const HISTORY_MISSING: &str = "missing necessary objects";
 
-/// Says whether the request may be sent to a server in this state.
+/// Checks the request's preconditions against the advertisement.
 pub(super) fn compare(
     advertisement: &Advertisement,
     capabilities: &Capabilities,
@@ -71,7 +71,7 @@ pub(super) fn compare(
     Ok(())
 }
 
-/// Judges a call whose answer did not come.
+/// Classifies a call that got no response.
 pub(super) fn after_failed_call(failed: CallError, sent: &CommitId) -> PushOutcome {
     let too_busy = matches!(
         failed.error,
@@ -91,8 +91,8 @@ pub(super) fn after_failed_call(failed: CallError, sent: &CommitId) -> PushOutco
     }
 }
 
-/// Judges a rejection by where the branch is now, never by the words alone: they differ between servers
-/// and do not tell a lost race from a lock.
+/// Classifies a rejection by the current tip of the branch. Messages differ between servers and do not distinguish
+/// a lost race from a lock.
 pub(super) fn after_rejection(
     advertisement: Advertisement,
     request: &PushRequest,
@@ -127,7 +127,7 @@ fn unsupported(what: &'static str) -> Box<PushOutcome> {
     Box::new(PushOutcome::Failed(RemoteError::Unsupported { what }))
 }
 
-/// Joins the reason with what a hook said, which is where the explanation usually stands.
+/// Joins the reason with the hook output, which usually has the explanation.
 fn said(rejection: &Rejection<'_>) -> String {
     let reason = text::shown(rejection.reason.as_bytes());
     if rejection.words.is_empty() {

@@ -1,7 +1,7 @@
-//! One push: open a session, compare, send, read the report, decide.
+//! Pushes one branch: open a session, check the advertisement, send the pack, read the report.
 //!
-//! The session is a chain of types, so that nothing can be sent before the server's branches were compared
-//! with what the caller expects. `decide` holds the judgements, without I/O.
+//! The session is a typestate, so nothing can be sent before the refs have been checked. `decide` classifies the
+//! results without I/O.
 
 mod decide;
 
@@ -19,19 +19,19 @@ use crate::wire::packet;
 use crate::wire::refs::{self, Capabilities, Greeting};
 use crate::wire::report::{self, Report, Verdict};
 
-/// The most bytes of the whole answer to a push: the report, and words for people that are read and dropped.
+/// The size limit of a push response, including side-band messages.
 const LONGEST_ANSWER: u64 = 4 << 20;
-/// How the session names us to the server.
+/// The agent string sent to the server.
 const AGENT: &str = concat!("agent=gitops-reverser/", env!("CARGO_PKG_VERSION"));
 
-/// A push session whose advertisement has been read. The credential is proved by then.
+/// An authenticated push session whose advertisement has been read.
 pub(crate) struct PushSession<C> {
     session: C,
     advertisement: Advertisement,
     capabilities: Capabilities,
 }
 
-/// A session in which the request agrees with what the server has.
+/// A session whose advertisement meets the request's preconditions.
 struct ReadySession<'a, C> {
     session: C,
     capabilities: Capabilities,
@@ -64,7 +64,7 @@ fn push_to(
         Err(outcome) => return *outcome,
     };
     match ready.send(receiver) {
-        // A server may have lost what nothing refers to any more. The comparison makes it safe to send again.
+        // The server may have pruned the unreferenced delta bases. The ref check makes resending safe.
         Ok(settled)
             if receiver == Receiver::HasBases
                 && request.pack.builds_on_bases()
@@ -105,7 +105,7 @@ impl<C: Session> PushSession<C> {
         self.advertisement
     }
 
-    /// Goes on only if the server is where the request expects it to be.
+    /// Continues only if the refs are as the request expects.
     fn compare(self, request: &PushRequest) -> Result<ReadySession<'_, C>, Box<PushOutcome>> {
         decide::compare(&self.advertisement, &self.capabilities, request)?;
         Ok(ReadySession {
@@ -156,8 +156,8 @@ impl SettledSession {
         matches!(self.report.verdict(&name), Verdict::NotUnpacked(_))
     }
 
-    /// Turns the report into the outcome. A rejection says too little by itself: whether the branch has
-    /// moved is only known from a fresh advertisement.
+    /// Turns the report into an outcome. After a rejection, a fresh advertisement shows whether the branch has
+    /// moved.
     fn outcome(self, transport: &mut impl Transport, request: &PushRequest) -> PushOutcome {
         let name = format!("refs/heads/{}", request.branch);
         let (reason, unpacked) = match self.report.verdict(&name) {

@@ -1,4 +1,4 @@
-//! Why a conversation broke.
+//! Records the root cause of a broken session.
 
 use std::cell::Cell;
 use std::io;
@@ -9,13 +9,12 @@ use crate::text;
 use crate::wire::packet::PacketError;
 use crate::wire::refs::RefsError;
 
-/// The first reason why a conversation broke. Parsers see only that a read failed; whoever started the
-/// conversation asks here why.
+/// The first error of a session. Parsers see only an I/O error; the caller gets the real cause from here.
 #[derive(Clone, Default)]
 pub(crate) struct Failure(Rc<Cell<Option<RemoteError>>>);
 
 impl Failure {
-    /// Keeps the reason, unless an earlier one is known, and returns what a reader returns for it.
+    /// Records the error unless one is already recorded, and returns an I/O error for the reader.
     pub(crate) fn keep(&self, error: RemoteError) -> io::Error {
         let first = self.0.take().unwrap_or(error);
         let told = io::Error::other(first.to_string());
@@ -23,7 +22,7 @@ impl Failure {
         told
     }
 
-    /// Returns the reason, or what a parser made of the broken stream when the network is not to blame.
+    /// Returns the recorded error, or the parser's error if there is none.
     pub(crate) fn first_or(&self, parsed: RemoteError) -> RemoteError {
         self.0.take().unwrap_or(parsed)
     }
@@ -34,7 +33,7 @@ impl Failure {
     }
 }
 
-/// Turns what the reader of packets says into the case that a caller sees.
+/// Converts a pkt-line error.
 pub(crate) fn packet_error(error: &PacketError) -> RemoteError {
     match error {
         PacketError::ServerError(words) => RemoteError::HostSaid {
@@ -46,7 +45,7 @@ pub(crate) fn packet_error(error: &PacketError) -> RemoteError {
     }
 }
 
-/// Turns what a parser of refs says into the case that a caller sees.
+/// Converts an advertisement parse error.
 pub(crate) fn refs_error(error: &RefsError) -> RemoteError {
     match error {
         RefsError::Packet(error) => packet_error(error),

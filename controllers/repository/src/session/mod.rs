@@ -1,8 +1,8 @@
-//! A conversation with one of the two services of a remote, whatever carries it.
+//! A transport-independent session with `upload-pack` or `receive-pack`.
 //!
-//! [`Transport`] is the way to a remote, [`Session`] what takes place on it: the service says what it
-//! has, then answers any number of calls. The sessions (`ls_remote`, `fetch`, `push`) are written against these
-//! two traits and know no transport. `waiter` bounds every wait, `failure` keeps the reason of a break.
+//! A [`Transport`] opens a [`Session`], in which the service sends its advertisement and then answers requests.
+//! `ls_remote`, `fetch` and `push` use only these traits. `waiter` enforces the timeouts, and `failure` records the
+//! cause of an error.
 
 mod failure;
 mod waiter;
@@ -19,14 +19,14 @@ use crate::endpoint::Limits;
 use crate::error::RemoteError;
 use crate::redactor::Redactor;
 
-/// The two halves of a Git server.
+/// The two Git services.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Service {
     UploadPack,
     ReceivePack,
 }
 
-/// The generation of the protocol that we ask for; the server may answer with an older one.
+/// The protocol version to request. The server may answer with an older one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Protocol {
     Oldest,
@@ -38,9 +38,9 @@ pub(crate) enum Protocol {
 pub(crate) enum Sent {
     /// No byte reached the server.
     Nothing,
-    /// The server turned the request away without acting on it.
+    /// The server rejected the request without acting on it.
     TurnedAway,
-    /// Nobody knows.
+    /// The server may have acted on the request.
     Perhaps,
 }
 
@@ -51,24 +51,24 @@ pub(crate) struct CallError {
     pub(crate) sent: Sent,
 }
 
-/// The most bytes of an answer, and what to call it when there are more.
+/// The size limit of a response, and its name for the error message.
 pub(crate) type AnswerLimit = (u64, &'static str);
 
-/// A way to one remote.
+/// A transport to one remote.
 pub(crate) trait Transport {
-    /// What takes place on it.
+    /// The session type of this transport.
     type Session: Session;
 
-    /// Returns the bounds on each conversation.
+    /// Returns the limits of each session.
     fn limits(&self) -> Limits;
 
-    /// Has later conversations end by a moment as well.
+    /// Sets a deadline for later sessions.
     fn end_by(&mut self, moment: Option<Instant>);
 
-    /// Returns what must not be shown of what the remote says.
+    /// Returns the redactor for server messages.
     fn redactor(&self) -> &Redactor;
 
-    /// Begins a conversation that must end within `timeout`. The service is asked nothing yet.
+    /// Starts a session that must end within `timeout`. No request is sent yet.
     fn begin(
         &mut self,
         service: Service,
@@ -77,28 +77,28 @@ pub(crate) trait Transport {
     ) -> Result<Self::Session, RemoteError>;
 }
 
-/// A conversation with its own deadline.
+/// A session with its own deadline.
 pub(crate) trait Session: Sized {
-    /// What the service says.
+    /// A response from the service.
     type Answer: Answer;
 
-    /// Lets the service say what it has. Comes first, and once.
+    /// Reads the advertisement. It must be called once, before any request.
     fn advertise(&mut self) -> Result<Self::Answer, RemoteError>;
 
-    /// Sends one request and returns the answer as far as it has come.
+    /// Sends one request and returns the streaming response.
     fn call(&mut self, request: Vec<u8>, limit: AnswerLimit) -> Result<Self::Answer, CallError>;
 
-    /// Returns where the reason is kept for which a reader of this conversation failed.
+    /// Returns the record of this session's first error.
     fn failure(&self) -> &Failure;
 
-    /// Says whether the caller has given up.
+    /// Returns whether the session was cancelled.
     fn is_cancelled(&self) -> bool;
 
-    /// Hands the conversation, in which nothing was said yet, to gix's fetch.
+    /// Converts the unused session into a transport for gix's fetch.
     fn into_gix(self) -> Result<Box<dyn GixTransport>, RemoteError>;
 }
 
-/// Something that the service says, read while it arrives.
+/// A streaming response.
 pub(crate) trait Answer: Read {
     /// Ends the reading after the part that was parsed.
     fn finish(self);

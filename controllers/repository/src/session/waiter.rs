@@ -1,4 +1,4 @@
-//! Waiting for the network, within limits.
+//! Timeouts and cancellation for network operations.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::RemoteError;
 
-/// Waits for the network within the limits of one conversation.
+/// Blocks on network operations within the limits of one session.
 #[derive(Debug, Clone)]
 pub(crate) struct Waiter {
     runtime: Handle,
@@ -18,7 +18,7 @@ pub(crate) struct Waiter {
 }
 
 impl Waiter {
-    /// Starts the clock of a conversation that may take `timeout` in all and `idle` for each step.
+    /// Starts the clock: `timeout` is for the whole session and `idle` for each step.
     pub(crate) fn new(
         runtime: Handle,
         cancel: CancellationToken,
@@ -37,7 +37,7 @@ impl Waiter {
         self.cancel.is_cancelled()
     }
 
-    /// Waits for one step of the network, at most until the conversation's deadline.
+    /// Waits for one network operation, at most until the session's deadline.
     pub(crate) fn wait<T>(
         &self,
         phase: &'static str,

@@ -1,9 +1,7 @@
-//! Signatures of commits: SSHSIG in the namespace `git` over SHA-512, as `ssh-keygen -Y sign` makes them.
+//! Commit signatures: SSHSIG with namespace `git` and SHA-512, as `ssh-keygen -Y sign` makes them.
 //!
-//! [`SigningKey`] holds a private key that was tried once, so a key that cannot sign is found where it is read and
-//! not when a commit is made. Equal bytes and equal keys give equal signatures: ed25519 is deterministic by
-//! definition, ECDSA takes its nonce from key and content (RFC 6979), and RSA pads without randomness
-//! (PKCS#1 v1.5). Nothing here knows where keys are kept.
+//! A [`SigningKey`] makes a test signature when it is loaded, so a bad key fails early. Signatures are
+//! deterministic: ed25519 by definition, ECDSA through RFC 6979, and RSA through PKCS#1 v1.5 padding.
 
 #[cfg(test)]
 mod tests;
@@ -17,9 +15,9 @@ use russh::keys::{Algorithm, PrivateKey, PublicKey};
 
 use crate::private_key::{self, KeyProblem};
 
-/// What the signature is for; Git refuses any other.
+/// The SSHSIG namespace that Git requires.
 const NAMESPACE: &str = "git";
-/// What is signed when a key is tried.
+/// The content of the test signature.
 const TRIAL: &[u8] = b"trial";
 
 /// A private key that signs commits. The key is wiped from memory when it is dropped, and never shown.
@@ -27,10 +25,9 @@ pub struct SigningKey {
     key: PrivateKey,
 }
 
-/// A private key that was just made, with the text to keep it by.
+/// A generated private key, with its serialized form.
 #[derive(Debug)]
 pub struct NewSigningKey {
-    /// The key.
     pub key: SigningKey,
     /// The key as OpenSSH writes it, encrypted if a passphrase was given.
     pub pem: Secret<String>,
@@ -45,27 +42,27 @@ pub enum SigningKeyError {
          make one with ssh-keygen -t ed25519"
     )]
     Unreadable,
-    /// There is no passphrase for it.
+    /// The key is encrypted and no passphrase was given.
     #[error(
         "it is encrypted and there is no passphrase; add the passphrase, or give a key without one"
     )]
     NeedsPassphrase,
-    /// The passphrase does not open it, or the text is damaged.
+    /// The passphrase is wrong, or the key is damaged.
     #[error("the passphrase does not open it")]
     WrongPassphrase,
-    /// It is made to take very long to decrypt.
+    /// The key derivation exceeds the cost limits.
     #[error("it takes too many rounds to be decrypted; write it anew with ssh-keygen -p -a 100")]
     TooSlow,
-    /// It was encrypted in a way that is not understood.
+    /// The encryption scheme is not supported.
     #[error("it is encrypted in an old way that is not supported; rewrite it with ssh-keygen -p")]
     OldEncryption,
-    /// It is of a kind that does not sign here.
+    /// The key type is not supported.
     #[error("keys of the kind {kind} are not supported; give an ed25519, ECDSA or RSA key")]
     Unsupported {
-        /// The name of the kind.
+        /// The key type.
         kind: String,
     },
-    /// A signature that it made does not hold.
+    /// The test signature does not verify.
     #[error("what it signs cannot be verified with its own public half; make a new key")]
     DoesNotVerify,
 }
@@ -88,10 +85,10 @@ impl From<KeyProblem> for SigningKeyError {
 pub struct SigningFailed;
 
 impl SigningKey {
-    /// Reads a private key and tries it. The passphrase is used only where the key is encrypted.
+    /// Parses a private key and makes a test signature. The passphrase of an unencrypted key is ignored.
     ///
     /// # Errors
-    /// Returns what is wrong with the key.
+    /// Returns why the key is unusable.
     pub fn read(
         text: &Secret<String>,
         passphrase: Option<&Secret<String>>,
@@ -100,10 +97,10 @@ impl SigningKey {
         Self::tried(private_key::read(text.expose(), passphrase)?)
     }
 
-    /// Makes an ed25519 key, encrypted where a passphrase is given.
+    /// Generates an ed25519 key, encrypted if a passphrase is given.
     ///
     /// # Errors
-    /// Fails when the key cannot be written as text, which no key that was just made does.
+    /// Fails if the key cannot be serialized, which is not expected.
     pub fn generate<R: CryptoRng>(
         random: &mut R,
         passphrase: Option<&Secret<String>>,
@@ -133,7 +130,7 @@ impl SigningKey {
                 kind: kind.to_string(),
             });
         }
-        // A comment is often somebody's address, and the public half is published.
+        // The comment often contains an email address, and the public key is published.
         key.set_comment("");
         let key = Self { key };
         match key.sign(TRIAL) {
@@ -142,7 +139,7 @@ impl SigningKey {
         }
     }
 
-    /// Returns the public half as a line of an `authorized_keys` file, without a comment.
+    /// Returns the public key as a line of an `authorized_keys` file, without a comment.
     pub fn public_key(&self) -> String {
         let line = self.key.public_key().to_openssh();
         line.expect("because a key that was read can be written")
@@ -150,10 +147,10 @@ impl SigningKey {
             .to_owned()
     }
 
-    /// Signs, and verifies what came out. Equal bytes give equal signatures.
+    /// Signs the bytes and verifies the signature.
     ///
     /// # Errors
-    /// Fails when the signature cannot be made or does not hold.
+    /// Fails if signing or verification fails.
     pub fn sign(&self, bytes: &[u8]) -> Result<String, SigningFailed> {
         let signature = self
             .key

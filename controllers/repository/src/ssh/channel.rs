@@ -1,8 +1,7 @@
-//! A service that runs on the host, as a blocking stream.
+//! An SSH exec channel as a blocking stream.
 //!
-//! A host may stop reading before all is sent, and may end the service, the channel or the connection at any
-//! moment. So what comes is taken in while something is sent, and what was said before the end stays
-//! readable after it.
+//! The host may stop reading, or close the channel or connection, at any time. Output is therefore buffered while
+//! we send, and stays readable after the close.
 
 use std::collections::VecDeque;
 use std::io;
@@ -19,17 +18,17 @@ use crate::error::RemoteError;
 use crate::session::{AnswerLimit, Failure, Waiter};
 use crate::text;
 
-/// How much is sent between two looks at the clock.
+/// The number of bytes sent between deadline checks.
 const PIECE: usize = 32 * 1024;
 /// The most bytes that may come while we send.
 const MOST_UNREAD: usize = 4 << 20;
-/// The most bytes kept of what the service says to people.
+/// The maximum number of bytes kept from stderr.
 const LONGEST_WORDS: usize = 8 * 1024;
 /// How long a service may take to leave after its last byte.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long we try to say goodbye.
+/// The timeout for closing the channel.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The packet by which a client says that it wants nothing more.
+/// The flush packet, which ends the session.
 const FLUSH: &[u8] = b"0000";
 
 /// A running service.
@@ -42,22 +41,22 @@ pub(super) struct ServiceChannel {
     failure: Failure,
     left: u64,
     too_large: &'static str,
-    /// Whether the service waits for a word that we want nothing more.
+    /// Whether the service is waiting for our final flush packet.
     owes_flush: bool,
 }
 
-/// What has come and was not read yet.
+/// Received data that has not been read yet.
 #[derive(Default)]
 struct Inbox {
     arrived: VecDeque<Bytes>,
     bytes: usize,
     words: Vec<u8>,
     status: Option<u32>,
-    /// The service says nothing more.
+    /// The service has sent EOF.
     silent: bool,
     /// The channel is closed.
     closed: bool,
-    /// The connection went away under the channel.
+    /// The connection was lost.
     lost: bool,
 }
 
@@ -73,7 +72,7 @@ impl ServiceChannel {
         let starting = async {
             let channel = connection.channel().await?;
             if let Some(protocol) = protocol {
-                // Many hosts ignore it, and then speak the oldest protocol.
+                // Many hosts ignore this and use protocol 0.
                 let set = channel.set_env(false, "GIT_PROTOCOL", protocol).await;
                 set.map_err(|error| from_russh(&error))?;
             }
@@ -103,22 +102,22 @@ impl ServiceChannel {
         self.waiter.is_cancelled()
     }
 
-    /// Sets how much may come from now on.
+    /// Sets the size limit for further input.
     pub(super) fn allow(&mut self, (bytes, too_large): AnswerLimit) {
         (self.left, self.too_large) = (bytes, too_large);
     }
 
-    /// Notes that what is sent next is the last word.
+    /// Marks the next request as the last one.
     pub(super) fn ends_with_this(&mut self) {
         self.owes_flush = false;
     }
 
-    /// Says whether the service has left.
+    /// Returns whether the service has exited.
     pub(super) fn has_left(&self) -> bool {
         self.inbox.has_left()
     }
 
-    /// Sends all of it, unless the service stops listening: then what it said is the answer.
+    /// Sends the data. If the service stops reading, its output so far is the response.
     pub(super) fn send(&mut self, mut request: Bytes) -> Result<(), RemoteError> {
         while !request.is_empty() && !self.inbox.has_left() {
             let piece = request.split_to(request.len().min(PIECE));
@@ -189,7 +188,7 @@ impl ServiceChannel {
         Ok(count)
     }
 
-    /// Lets the service end, whatever it still prints, and returns why it failed if it tells people.
+    /// Waits for the service to exit, and returns its error message if it has one.
     pub(super) fn reason_of_end(&mut self) -> Option<RemoteError> {
         if self.owes_flush {
             self.send(Bytes::from_static(FLUSH)).ok()?;
@@ -229,7 +228,7 @@ impl ServiceChannel {
             .wait_within(EXIT_TIMEOUT, "the service to end", next)
         {
             Ok(message) => self.inbox.take(message),
-            // All was said; that it lingers is nobody's failure.
+            // The response is complete, so a slow exit is not an error.
             Err(RemoteError::TimedOut { .. }) => self.inbox.closed = true,
             Err(error) => return Err(error),
         }
@@ -250,7 +249,7 @@ impl Drop for ServiceChannel {
             let close = self.writer.close().await;
             close.map_err(|error| from_russh(&error))
         };
-        // Whatever keeps it from being said would also keep the connection from being used again.
+        // If the flush fails, the connection is unusable anyway.
         if self
             .waiter
             .wait_within(CLOSE_TIMEOUT, "goodbye", goodbye)
@@ -287,7 +286,7 @@ impl Inbox {
                 self.lost = !self.closed;
                 (self.silent, self.closed) = (true, true);
             }
-            // The rest is about the window and about requests of servers.
+            // Window adjustments and server requests need no handling.
             Some(_) => {}
         }
     }
@@ -296,7 +295,7 @@ impl Inbox {
         self.silent || self.status.is_some()
     }
 
-    /// Says whether nothing more will be known.
+    /// Returns whether no more events can arrive.
     fn has_ended(&self) -> bool {
         self.closed || (self.silent && self.status.is_some())
     }
@@ -306,7 +305,7 @@ impl Inbox {
         self.bytes = 0;
     }
 
-    /// Says why the service said no more than it did, when it tells.
+    /// Returns the reason why the service ended early, if it gave one.
     fn last_words(&self) -> Option<RemoteError> {
         let status = self.status.filter(|status| *status != 0);
         let words = text::spoken(&self.words);

@@ -1,4 +1,4 @@
-//! What begins conversations, and keeps the connection for the next one.
+//! Opens SSH sessions and reuses the connection between them.
 
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ use crate::host_keys::HostAddress;
 use crate::redactor::{NOTHING, Redactor};
 use crate::session::{Protocol, Service, Transport, Waiter};
 
-/// How often a kept connection is looked at, and how many looks in a row may find it unused.
+/// The interval of the idle check. The connection is closed after several idle checks in a row.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const MAX_IDLE_POLLS: u32 = 3;
 
@@ -35,11 +35,11 @@ pub struct SshRemote {
 }
 
 impl SshRemote {
-    /// Prepares to speak with the endpoint; nothing is sent. Calls wait on `runtime`, so they must not be
-    /// made from one of its async workers; `cancel` ends the call that is running and all later ones.
+    /// Creates a client without connecting. Its calls block on `runtime`, so they must not be made from an async
+    /// worker. `cancel` aborts the running call and all later ones.
     ///
     /// # Errors
-    /// Fails when the URL is not one for SSH or the credential is not a key.
+    /// Fails unless the URL is an SSH URL and the credential is a key.
     pub fn new(
         endpoint: &Endpoint,
         runtime: Handle,
@@ -71,8 +71,8 @@ impl SshRemote {
         })
     }
 
-    /// Starts the service on the kept connection. A connection may be dead without knowing it, so any
-    /// failure only means that a new one is needed: nothing was sent yet.
+    /// Starts the service on the cached connection. That may be dead, so any failure just leads to a new
+    /// connection; nothing has been sent yet.
     fn on_kept(
         &mut self,
         command: &str,
@@ -138,7 +138,7 @@ impl Transport for SshRemote {
     }
 }
 
-/// Hangs up once nobody but the client has held the connection for a while.
+/// Closes the connection after it has been idle for a while.
 async fn close_when_unused(connection: Weak<Connection>) {
     let mut unused = 0;
     while unused < MAX_IDLE_POLLS {

@@ -9,7 +9,7 @@ use crate::session::Service;
 /// The user that Git hosts expect when the URL names none.
 const USUAL_USER: &str = "git";
 
-/// Whom and what a URL asks for.
+/// The user and repository path of an SSH URL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SshLocation {
     pub(super) user: String,
@@ -17,8 +17,8 @@ pub(super) struct SshLocation {
 }
 
 impl SshLocation {
-    /// Reads user and path as Git does: a URL with a scheme is percent-encoded and may name a home folder
-    /// behind its slash, the short form is neither.
+    /// Parses the user and path as Git does: an `ssh://` URL is percent-encoded and may contain `/~user`, and the
+    /// scp-like form is literal.
     pub(super) fn of(url: &RepositoryUrl) -> Result<Self, RemoteError> {
         if url.scheme() != Scheme::Ssh {
             return Err(RemoteError::Unsupported {
@@ -47,8 +47,7 @@ impl SshLocation {
         Ok(Self { user, path })
     }
 
-    /// Returns the command in the quotes of a shell, exactly as Git writes it: hosts that are no shell parse
-    /// that form only.
+    /// Returns the command, quoted exactly as Git does, because some hosts parse only that form.
     pub(super) fn command(&self, service: Service) -> String {
         let mut command = format!("{} '", service.as_str());
         for character in self.path.chars() {

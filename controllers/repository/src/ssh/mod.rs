@@ -1,10 +1,7 @@
-//! Git over SSH, in this process.
+//! Git over SSH, in process.
 //!
-//! `command` is what the host is asked to run, `connection` a logged-in connection, `channel` the running
-//! service on it as a blocking stream, `ssh_session` the conversation with it, `client` the [`SshRemote`] that begins
-//! conversations and keeps the connection for a while.
-//!
-//! A connection is reused for half a minute. No proxy is used, no file and no agent of the machine is read.
+//! `client` has the [`SshRemote`], which reuses a `connection` for 30 seconds. `command` builds the remote command,
+//! `channel` runs it, and `ssh_session` implements the session on top. No proxy, agent or local file is used.
 
 mod channel;
 mod client;

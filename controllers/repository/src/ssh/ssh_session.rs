@@ -1,4 +1,4 @@
-//! A conversation with a service over one channel.
+//! A Git session over one SSH channel.
 
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
@@ -15,7 +15,7 @@ use crate::error::RemoteError;
 use crate::session::{Answer, AnswerLimit, CallError, Failure, Sent, Service, Session};
 use crate::text;
 
-/// The conversation. Every answer comes from the same stream, one after the other.
+/// A session whose responses arrive in order on one stream.
 pub(crate) struct SshSession {
     channel: Rc<RefCell<ServiceChannel>>,
     service: Service,
@@ -104,9 +104,8 @@ impl Session for SshSession {
     }
 }
 
-/// Refuses words for people in place of a packet: a profile of the login shell that prints something breaks
-/// every protocol over it. Hosts exist that print an empty line and then say on the other stream why they refuse, and
-/// that is the reason.
+/// Rejects plain text in place of a packet, such as output from a login shell's profile. Some hosts print an empty
+/// line and then explain their refusal on stderr; that explanation is reported instead.
 fn begins_like_git(channel: &mut ServiceChannel) -> Result<(), RemoteError> {
     let failure = channel.failure().clone();
     let first = match channel.fill() {
@@ -128,7 +127,7 @@ fn begins_like_git(channel: &mut ServiceChannel) -> Result<(), RemoteError> {
     }))
 }
 
-/// The service's words, as they come.
+/// A streaming response.
 pub(crate) struct SshAnswer(Rc<RefCell<ServiceChannel>>);
 
 impl Read for SshAnswer {

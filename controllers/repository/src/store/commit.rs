@@ -12,17 +12,13 @@ use super::objects::{NewObject, Objects};
 use crate::error::StoreError;
 use crate::sign::SigningKey;
 
-/// The text around a commit's tree.
+/// The metadata of a commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommitText {
-    /// The message.
     pub message: String,
-    /// Who made the change.
     pub author: Signature,
-    /// Who wrote the commit.
     pub committer: Signature,
-    /// When, in milliseconds since 1970; the commit says it in UTC. Fixed once per commit, because a commit
-    /// that is built again must have the same id.
+    /// The commit time in Unix milliseconds, written as UTC. It is fixed so that a rebuilt commit has the same id.
     pub time_ms: Millis,
 }
 
@@ -65,7 +61,7 @@ fn encode(objects: &Objects, commit: &Commit) -> Result<Vec<u8>, StoreError> {
     Ok(bytes)
 }
 
-/// Names the header that Git looks for a signature in; it ignores the other one.
+/// Returns the signature header for the object format. Git ignores the other one.
 fn signature_header(hash: gix::hash::Kind) -> &'static str {
     match hash {
         gix::hash::Kind::Sha256 => "gpgsig-sha256",
@@ -73,7 +69,7 @@ fn signature_header(hash: gix::hash::Kind) -> &'static str {
     }
 }
 
-/// Cleans the names again, so that no caller can write a header that is not one (D31).
+/// Sanitizes the name and email again, so that no caller can inject a header.
 fn dated(who: &Signature, time_ms: Millis) -> actor::Signature {
     let who = Signature::cleaned(&who.name, &who.email);
     actor::Signature {
@@ -86,7 +82,7 @@ fn dated(who: &Signature, time_ms: Millis) -> actor::Signature {
     }
 }
 
-/// Takes out NUL, which no commit can hold (D31), and ends the last line as Git does.
+/// Removes NUL bytes, which Git forbids, and ends the message with a newline.
 fn message(text: &str) -> String {
     let mut text = text.replace('\0', "");
     if !text.is_empty() && !text.ends_with('\n') {

@@ -1,27 +1,26 @@
-//! What changed between two states of a tree, in the form in which Git sends it.
+//! Encodes the difference between two versions of a tree as a Git delta.
 //!
-//! A large folder differs from its state before in a few entries. Sent whole it would cost the compression and
-//! the transfer of all its entries each time, none of which compress well.
+//! An edit changes few entries of a large tree. Tree entries compress poorly, so a delta is much cheaper to send.
 
 /// The most that one instruction copies, so that its size fits into two bytes.
 const LONGEST_COPY: usize = 0xffff;
 /// The most that one instruction inserts.
 const LONGEST_INSERT: usize = 0x7f;
 
-/// Instructions that make new bytes out of old ones, noted while the old ones are gone through from start to end.
+/// A delta under construction, built in one pass over the base.
 #[derive(Default)]
 pub(super) struct Delta {
     bytes: Vec<u8>,
-    /// How many of the old bytes were gone through, and how many new ones were made.
+    /// The number of base bytes consumed and result bytes produced.
     old: usize,
     new: usize,
-    /// What is to be copied and not yet written: from where, and how much.
+    /// The pending copy instruction: offset and length.
     copy: (usize, usize),
     insert: Vec<u8>,
 }
 
 impl Delta {
-    /// Notes that the next old bytes stay.
+    /// Copies the next bytes of the base.
     pub(super) fn keep(&mut self, length: usize) {
         self.write_insert();
         if self.copy.1 == 0 {
@@ -32,20 +31,20 @@ impl Delta {
         self.new += length;
     }
 
-    /// Notes that the next old bytes go.
+    /// Skips the next bytes of the base.
     pub(super) fn skip(&mut self, length: usize) {
         self.write_copy();
         self.old += length;
     }
 
-    /// Notes bytes that come.
+    /// Inserts new bytes.
     pub(super) fn insert(&mut self, bytes: &[u8]) {
         self.write_copy();
         self.insert.extend_from_slice(bytes);
         self.new += bytes.len();
     }
 
-    /// Returns the instructions behind the two lengths.
+    /// Returns the encoded delta, with its two size headers.
     pub(super) fn finish(mut self) -> Vec<u8> {
         self.write_copy();
         self.write_insert();

@@ -23,7 +23,7 @@ pub struct History {
 /// Where a walk through history ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HistoryEnd {
-    /// At the base or at first commits: these are all.
+    /// At the base or at root commits, so the list is complete.
     Complete,
     /// At a commit whose parents were not fetched.
     Shallow,
@@ -32,7 +32,7 @@ pub enum HistoryEnd {
 }
 
 impl History {
-    /// Says whether a commit is among them.
+    /// Returns whether a commit is among them.
     pub fn contains(&self, id: &CommitId) -> bool {
         self.commits.contains(id)
     }
@@ -66,7 +66,7 @@ pub(super) fn between(
     })
 }
 
-/// Reads the commits whose parents were left out of a fetch, one id a line; no file means none.
+/// Reads the `shallow` file, which has one commit id per line. A missing file means no boundary.
 fn read_boundary(shallow_file: &Path) -> Option<BTreeSet<ObjectId>> {
     match std::fs::read(shallow_file) {
         Ok(text) => text

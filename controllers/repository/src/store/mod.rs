@@ -1,10 +1,8 @@
-//! The local object store of one branch: a bare directory without a worktree, a cache and nothing more.
+//! The local object store of one branch: a bare repository used only as a cache.
 //!
-//! `objects` reads and checks objects and holds those that are not on disk yet, `tree` is one folder as Git
-//! encodes it, `tree_edit` makes new trees,
-//! `commit` encodes commits, `pack` packs objects for sending, a large tree as its `delta`, `history` walks
-//! commits, `pack_stats` says when a store has grown so much that a new one is better. Nothing here keeps a secret or the
-//! address of a remote, and no configuration outside the directory is read.
+//! `objects` reads objects and buffers new ones. `tree`, `tree_edit` and `commit` build them, and `pack` and
+//! `delta` encode them for sending. `history` walks commits, and `pack_stats` decides when to replace the store. It
+//! contains no credential or remote URL, and no outside configuration is read.
 
 mod commit;
 mod delta;
@@ -44,24 +42,23 @@ pub(crate) use pack::Receiver;
 use pack_stats::PackStats;
 pub use tree_edit::TreeEdit;
 
-/// The one ref of a store: what the next process builds on. It also makes `git fsck` on the directory readable.
+/// The store's only ref: the base for the next process. It also keeps the output of `git fsck` clean.
 const BASE_REF: &str = "refs/reverser/base";
 /// How many packs can be open at once. Each incremental fetch adds one.
 const PACK_SLOTS: u16 = 1024;
-/// How much memory accepted objects take before they are written. Each writing makes a pack, and many packs wear a
-/// store out.
+/// The memory limit for accepted objects that are not written yet. Batching keeps the number of packs low.
 const MOST_WAITING: usize = 1 << 20;
-/// How large they may be in all. States of a large folder share their memory, but each is put together and hashed when
-/// they are written, and the last one is read through the deltas of all before it.
+/// The limit on their total encoded size. Versions of a large tree share memory, but each is assembled and hashed
+/// when written, and they form one delta chain.
 const LARGEST_WAITING: usize = 32 << 20;
 /// The most memory that one object of a fetched pack may need, or the list of all of them.
 const LARGEST_ALLOCATION: usize = 64 << 20;
-/// What stands in the way when a pack needs more.
+/// The error message for a pack that exceeds the allocation limit.
 const OVER_ALLOCATION: &str = "a file of the commit is larger than 64 MiB, or the commit holds more than about a million files; \
                                keep such files in another repository or in Git LFS";
 
-/// The object store of one branch. One owner, no locks; dropping its directory loses nothing that the
-/// remote does not have.
+/// The object store of one branch. It has one owner and needs no locks. Deleting it loses nothing that the remote
+/// lacks.
 pub struct Store {
     repository: gix::Repository,
     objects: Objects,
@@ -69,7 +66,7 @@ pub struct Store {
     /// The last accepted commit, while it waits to be written.
     waiting: Option<CommitId>,
     pack_stats: Cell<PackStats>,
-    /// Whether catching up with the remote took too long, so that the next fetch leaves history out.
+    /// Whether an incremental fetch timed out, so that the next fetch skips history.
     pub(crate) is_far_behind: bool,
 }
 
@@ -80,10 +77,10 @@ impl std::fmt::Debug for Store {
 }
 
 impl Store {
-    /// Creates an empty store. The directory must not exist or be empty; nobody else may read it.
+    /// Creates an empty store, readable only by its owner. The directory must be missing or empty.
     ///
     /// # Errors
-    /// Fails when the directory cannot be created.
+    /// Fails if the directory cannot be created.
     pub fn create(dir: &Path, format: ObjectFormat) -> Result<Self, StoreError> {
         let io_error = |what| {
             move |source| StoreError::Io {
@@ -100,7 +97,7 @@ impl Store {
         };
         gix::create::into(dir, gix::create::Kind::Bare, options)
             .map_err(|error| io_error("creating the store")(io_cause(&error)))?;
-        // Samples that nothing runs; a store holds objects only.
+        // The sample hooks are not needed.
         remove_if_there(&dir.join("hooks")).map_err(io_error("removing sample hooks"))?;
         Self::open(dir)
     }
@@ -108,7 +105,7 @@ impl Store {
     /// Opens a store.
     ///
     /// # Errors
-    /// Fails with [`StoreError::Damaged`] when the directory is not a whole store.
+    /// Fails with [`StoreError::Damaged`] if the directory is not a complete store.
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
         let options = gix::open::Options::isolated()
             .open_path_as_is(true)
@@ -141,18 +138,17 @@ impl Store {
         Ok(store)
     }
 
-    /// Returns where the store is.
+    /// Returns the store's directory.
     pub fn dir(&self) -> &Path {
         self.objects.dir()
     }
 
-    /// Says whether the store has grown so much since its first fetch that a new one is smaller and faster. Nothing
-    /// in it is ever collected: it holds one commit with its tree and what came since.
+    /// Returns whether the store has grown enough to be replaced by a fresh fetch. There is no garbage collection.
     pub fn is_worn(&self) -> bool {
         self.pack_stats.get().is_much()
     }
 
-    /// Returns the hash that the store names its objects by.
+    /// Returns the store's hash algorithm.
     pub fn object_format(&self) -> ObjectFormat {
         match self.repository.object_hash() {
             gix::hash::Kind::Sha256 => ObjectFormat::Sha256,
@@ -160,7 +156,7 @@ impl Store {
         }
     }
 
-    /// Says whether the store holds the commit.
+    /// Returns whether the store holds the commit.
     ///
     /// # Errors
     /// Fails when the store is damaged.
@@ -168,11 +164,10 @@ impl Store {
         self.objects.has_commit(id)
     }
 
-    /// Reads a commit for a folder. What did not change since an earlier snapshot, of this folder or another, is
-    /// shared with it and not read again.
+    /// Returns a snapshot of a commit for a folder. Unchanged trees are shared with earlier snapshots.
     ///
     /// # Errors
-    /// Fails when the commit is not in the store, the folder is none, or the store is damaged.
+    /// Fails if the commit is missing, the path is not a directory, or the store is damaged.
     pub fn snapshot(
         &mut self,
         commit: &CommitId,
@@ -194,10 +189,10 @@ impl Store {
         history::between(&self.objects, &self.shallow_file(), tip, base, limit)
     }
 
-    /// Takes the objects of a pack, as a remote does that somebody pushed to.
+    /// Imports a pack, as the receiver of a push does.
     ///
     /// # Errors
-    /// Fails when the pack is broken or cannot be written.
+    /// Fails if the pack is invalid or cannot be written.
     pub fn take_pack(&mut self, pack: &Pack) -> Result<(), StoreError> {
         let bytes = pack.encode(Receiver::HasBases)?;
         let never = AtomicBool::new(false);
@@ -205,12 +200,11 @@ impl Store {
         written.map_err(|error| self.write_error("taking a pack", &error))
     }
 
-    /// Takes the commits of an attempt that the remote has accepted, so that later work can build on them. They
-    /// are written together with those that follow, before the next fetch, or when the store is dropped; what a
-    /// killed process had not written is fetched again.
+    /// Adds the commits of a successfully pushed attempt. They are written in batches, before the next fetch, or on
+    /// drop. If the process is killed first, they are fetched again.
     ///
     /// # Errors
-    /// Fails when they cannot be written; the remote has its commits.
+    /// Fails if they cannot be written. The remote has the commits regardless.
     pub fn accept(&mut self, attempt: Attempt) -> Result<(), StoreError> {
         self.objects.check_present()?;
         let (objects, snapshots, tip) = attempt.into_parts();
@@ -225,10 +219,10 @@ impl Store {
         Ok(())
     }
 
-    /// Writes what was accepted and waits for it.
+    /// Writes the buffered accepted objects to disk.
     ///
     /// # Errors
-    /// Fails when it cannot be written.
+    /// Fails if they cannot be written.
     pub fn write_accepted(&mut self) -> Result<(), StoreError> {
         let Some(tip) = self.waiting.clone() else {
             return Ok(());
@@ -241,7 +235,7 @@ impl Store {
         Ok(())
     }
 
-    /// Starts an attempt's view: the same objects, and room for new ones.
+    /// Returns a view of the objects to which an attempt can add its own.
     pub(crate) fn fork(&self) -> (Objects, Snapshots) {
         (self.objects.fork(), self.snapshots.clone())
     }
@@ -290,7 +284,7 @@ impl Store {
                 compression: gix::zlib::Compression::BEST_SPEED,
             },
         )?;
-        // The mark protects a pack from garbage collection, which a store does not have.
+        // A `.keep` file guards against garbage collection, which never runs here.
         if let Some(keep) = written.keep_path {
             fs::remove_file(keep).map_err(gix::Error::from_error)?;
         }
@@ -303,7 +297,7 @@ impl Store {
         Ok(())
     }
 
-    /// Turns an error of a fetch that is not the network's into ours.
+    /// Converts a fetch error that the network did not cause.
     pub(crate) fn explain(&self, error: &gix::Error) -> crate::RemoteError {
         let disk = error
             .downcast_any_ref::<io::Error>()
@@ -311,7 +305,7 @@ impl Store {
         if disk || self.objects.check_present().is_err() {
             return self.write_error("writing fetched objects", error).into();
         }
-        // Nothing is wrong with the answer: we do not take it.
+        // The response is valid but exceeds our limit.
         let over = Class::ResourceExhaustion(ResourceExhaustionKind::AllocationLimit);
         if error.classify().has(over) {
             return crate::RemoteError::TooLarge {
@@ -335,7 +329,7 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        // A cache: what cannot be written is fetched again, as after a job that broke down.
+        // Errors are ignored: missing objects are fetched again.
         if !std::thread::panicking() {
             self.write_accepted().ok();
         }
@@ -348,7 +342,7 @@ impl Contents for Store {
     }
 }
 
-/// Returns where the packs of a store are.
+/// Returns the store's pack directory.
 fn packs_of(dir: &Path) -> PathBuf {
     dir.join("objects").join("pack")
 }
@@ -371,7 +365,7 @@ fn commit_id(id: &gix::hash::oid) -> CommitId {
     CommitId::new(id.to_string()).expect("because an object id prints as 40 or 64 hex digits")
 }
 
-/// Finds the system's error below one of gix, whose errors do not fit into the standard trait.
+/// Finds the I/O error behind a gix error, which does not implement the standard trait.
 fn io_cause(error: &gix::Error) -> io::Error {
     let text = with_cause(error);
     let kind = error

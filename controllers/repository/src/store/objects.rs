@@ -1,5 +1,4 @@
-//! Objects on disk, and those that are in memory only: new ones, and ones that a remote has accepted and that
-//! wait to be written.
+//! Object access: from disk, and from memory for new objects and pushed ones that are not written yet.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -21,16 +20,16 @@ use crate::text;
 pub(super) enum NewObject {
     Commit(Arc<[u8]>),
     Blob(Arc<[u8]>),
-    /// A tree, and how it follows from an earlier one unless it is the first of its folder.
+    /// A tree, with its delta if it was derived from an earlier one.
     Tree(Tree, Option<Arc<Derivation>>),
 }
 
-/// How a tree follows from the one that it was made from.
+/// The delta of a tree against the one that it was derived from.
 #[derive(Debug)]
 pub(crate) struct Derivation {
     pub(crate) base: ObjectId,
     pub(crate) changes: Vec<EntryChange>,
-    /// The changes as Git sends them.
+    /// The encoded Git delta.
     pub(super) delta: Vec<u8>,
     /// The bytes of memory that the tree does not share with its base.
     pub(super) unshared: usize,
@@ -44,7 +43,7 @@ pub(crate) struct Objects {
     new: BTreeMap<ObjectId, NewObject>,
 }
 
-/// A commit as far as reading needs it.
+/// The tree and parents of a commit.
 #[derive(Debug)]
 pub(crate) struct CommitLinks {
     pub(crate) tree: ObjectId,
@@ -106,7 +105,7 @@ impl Objects {
         }
     }
 
-    /// Takes over what is new in a fork.
+    /// Takes over the new objects of a fork.
     pub(super) fn accept(&mut self, fork: Self) {
         let Self { new, accepted, .. } = fork;
         // So that there is one owner, and nothing is copied.
@@ -136,9 +135,9 @@ impl Objects {
         self.disk.store_ref().object_hash()
     }
 
-    /// Notices a directory that somebody deleted: open packs would hide that for a while.
+    /// Detects a deleted directory, which open packs would otherwise hide.
     pub(crate) fn check_present(&self) -> Result<(), StoreError> {
-        // One question to the disk for both, since each step of a commit asks.
+        // One system call checks both, because this runs at every step of a commit.
         if !self.dir.join("objects/../HEAD").exists() {
             return Err(self.damage("objects or HEAD is missing"));
         }
@@ -240,8 +239,8 @@ impl Objects {
             if self.in_memory(&id).is_some() {
                 continue;
             }
-            // Nearly all are missing, and gix would list the packs again for each. Those that the base is in were
-            // opened when it was read; an object of a later pack is at worst sent although the remote has it.
+            // Nearly all lookups miss, and gix would rescan the packs on each miss. The base's packs are already
+            // open; at worst, an object from a later pack is sent unnecessarily.
             let usual = std::mem::replace(&mut self.disk.refresh, RefreshMode::Never);
             let on_disk = self.disk.try_header(&id);
             self.disk.refresh = usual;
@@ -266,8 +265,7 @@ impl Objects {
         damaged(&self.dir, what)
     }
 
-    /// Finds an object on disk and checks that its content has the hash it is named by: a damaged cache must not
-    /// become a commit.
+    /// Reads an object from disk and verifies its hash, so that a corrupt cache never reaches a commit.
     fn find<'a>(
         &'a self,
         id: &ObjectId,

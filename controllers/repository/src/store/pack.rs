@@ -14,10 +14,10 @@ use gix_pack::data::output::{Entry, bytes::FromEntriesIter, entry};
 use super::objects::{Derivation, NewObject, Objects};
 use crate::error::StoreError;
 
-/// A tree of this size is sent as what changed in it; a smaller one costs little anyway.
+/// Trees of at least this size are sent as deltas.
 const LARGE_TREE: usize = 4 << 10;
-/// So many bytes of a pack are not compressed. They are all that most edits send, in a few packets, and setting a
-/// compressor up costs more than to plan the edit.
+/// The first bytes of a pack are stored uncompressed. Most edits fit, and initializing a compressor costs more than
+/// planning the edit.
 const UNCOMPRESSED: u16 = 8 << 10;
 
 /// New objects, ready to be sent. Cloning shares them.
@@ -32,9 +32,9 @@ pub struct Pack {
 /// What the receiver of a pack is known to have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Receiver {
-    /// The objects that the new ones were made from, so that a large tree may be sent as what changed in it.
+    /// The delta bases, so a thin pack may be sent.
     HasBases,
-    /// Nothing that may be built on.
+    /// No bases, so the pack must be self-contained.
     WantsAll,
 }
 
@@ -70,7 +70,7 @@ impl Pack {
         self.objects.len()
     }
 
-    /// Says whether some object is sent as what changed in another.
+    /// Returns whether any object is encoded as a delta.
     pub(crate) fn builds_on_bases(&self) -> bool {
         self.objects
             .iter()
@@ -82,7 +82,7 @@ impl Pack {
         let ids: BTreeSet<&ObjectId> = self.objects.iter().map(|(id, _)| id).collect();
         let mut streams = Streams::default();
         let entries = self.objects.iter().map(|(id, object)| {
-            // An object of this pack is one that everybody has who reads it.
+            // A base in the same pack is always available to the receiver.
             let has_base = |base: &ObjectId| to == Receiver::HasBases || ids.contains(base);
             entry_of(id, object, &mut streams, has_base).map(|entry| vec![entry])
         });
@@ -107,7 +107,7 @@ impl Pack {
     }
 }
 
-/// Returns how a large tree follows from the one that it was made from.
+/// Returns the delta of a large tree.
 fn as_delta(object: &NewObject) -> Option<&Derivation> {
     match object {
         NewObject::Tree(tree, made) => made.as_deref().filter(|_| tree.len() >= LARGE_TREE),
@@ -115,7 +115,7 @@ fn as_delta(object: &NewObject) -> Option<&Derivation> {
     }
 }
 
-/// Encodes an object: whole, or, where it is a large tree, as what changed in the tree that it was made from.
+/// Encodes an object: as a delta if it is a large derived tree, and otherwise whole.
 fn entry_of(
     id: &ObjectId,
     object: &NewObject,
@@ -143,7 +143,7 @@ fn entry_of(
 struct Streams {
     /// How many bytes went uncompressed.
     stored: u16,
-    /// One for all that follow.
+    /// Reused for all remaining objects.
     compressor: Option<Compress>,
 }
 

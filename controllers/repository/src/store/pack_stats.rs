@@ -1,13 +1,13 @@
-//! How much a store has grown. Every fetch adds a pack, each of which is asked for every object that is looked up.
+//! Tracks the growth of a store. Every fetch adds a pack, and every object lookup searches all packs.
 
 use std::fs;
 use std::path::Path;
 
-/// So many packs are asked before a new store is better.
+/// The number of packs above which the store is replaced.
 const MANY_PACKS: u32 = 100;
-/// So many times the largest pack, which is that of the first fetch, may all of them take.
+/// The allowed total size, as a multiple of the largest pack (that of the first fetch).
 const MAX_GROWTH_FACTOR: u64 = 8;
-/// Below so many bytes a store is small whatever it began with.
+/// Below this size, the growth factor does not apply.
 const SMALL: u64 = 64 << 20;
 
 /// The packs of a store: how many, and how large.
@@ -19,8 +19,7 @@ pub(super) struct PackStats {
 }
 
 impl PackStats {
-    /// Counts the packs in a directory. What cannot be read counts as nothing: a store that is broken is noticed
-    /// elsewhere.
+    /// Counts the packs in a directory. Errors are ignored; a damaged store is detected elsewhere.
     pub(super) fn of(packs: &Path) -> Self {
         let mut pack_stats = Self::default();
         for entry in fs::read_dir(packs).into_iter().flatten().flatten() {
@@ -39,7 +38,7 @@ impl PackStats {
         self.largest = self.largest.max(bytes);
     }
 
-    /// Says whether a new store is better.
+    /// Returns whether the store should be replaced.
     pub(super) fn is_much(self) -> bool {
         let large = SMALL.max(self.largest.saturating_mul(MAX_GROWTH_FACTOR));
         self.packs > MANY_PACKS || self.bytes > large

@@ -1,7 +1,7 @@
-//! A tree as Git encodes it, in chunks of whole entries that its states share.
+//! An encoded Git tree, split into chunks that its versions share.
 //!
-//! An edit of a large folder encodes the chunks that it touches and no others, and what it copied and inserted on the
-//! way is the delta that is sent. Only the hash reads all of a tree, because Git names it by all of its bytes.
+//! An edit re-encodes only the chunks that it touches, and produces the delta for the push as it goes. Only hashing
+//! reads the whole tree.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -18,18 +18,18 @@ use super::delta::Delta;
 /// How many bytes a chunk is made with, at least: about fifty entries.
 const CHUNK: usize = 2 << 10;
 
-/// What stands under a name.
+/// The value of a tree entry.
 pub(crate) type Slot = (EntryMode, ObjectId);
 
 /// An encoded tree, every entry of which can be parsed. Cloning shares it.
 #[derive(Debug, Clone)]
 pub(crate) struct Tree {
     hash: gix::hash::Kind,
-    /// None is empty. A tree that some other program sorted wrongly is one chunk, so that every name is found.
+    /// No chunk is empty. A wrongly sorted tree is kept as one chunk, so that lookups still work.
     chunks: Arc<[Arc<[u8]>]>,
 }
 
-/// What becomes of one name of a tree.
+/// A change to one entry of a tree.
 #[derive(Debug)]
 pub(crate) struct EntryChange {
     pub(crate) name: BString,
@@ -40,7 +40,7 @@ pub(crate) struct EntryChange {
 /// A tree after changes.
 pub(super) struct Changed {
     pub(super) tree: Tree,
-    /// How it follows from the tree before, as Git sends it.
+    /// The Git delta against the previous tree.
     pub(super) delta: Vec<u8>,
     /// The bytes of memory that it does not share with the tree before.
     pub(super) unshared: usize,
@@ -60,7 +60,7 @@ impl Tree {
         Self { hash, chunks }
     }
 
-    /// Takes the bytes of a tree; `None` when they are none.
+    /// Parses an encoded tree; `None` if it is invalid.
     pub(super) fn parse(bytes: &[u8], hash: gix::hash::Kind) -> Option<Self> {
         let parsed: usize = entries(bytes, hash).map(|(_, bytes)| bytes.len()).sum();
         (parsed == bytes.len()).then(|| Self {
@@ -83,12 +83,12 @@ impl Tree {
         self.chunks.concat()
     }
 
-    /// Computes what Git names it by.
+    /// Computes the object id.
     pub(super) fn id(&self) -> gix::Result<ObjectId> {
         let header = gix::objs::encode::loose_header(Kind::Tree, self.len() as u64);
         if self.hash == gix::hash::Kind::Sha1 && self.chunks.len() > 1 {
-            // To look for a forged collision takes longer than the hash itself. It is done when a tree is read from a
-            // pack: by our store for the one that this is made from, and by the remote and our store for this one.
+            // Collision detection costs more than the hash itself. It still happens whenever a tree is read from a
+            // pack, by our store and by the remote.
             let mut hasher = Sha1::new_with_prefix(&header);
             self.chunks.iter().for_each(|chunk| hasher.update(chunk));
             return Ok(ObjectId::Sha1(hasher.finalize().into()));
@@ -105,7 +105,7 @@ impl Tree {
         chunks.flat_map(|chunk| entries(chunk, self.hash).map(|(entry, _)| entry))
     }
 
-    /// Finds what stands under a name. A file and a folder of one name have different places in Git's order.
+    /// Finds an entry by name. Git sorts a file and a directory of the same name differently.
     pub(super) fn get(&self, name: &BStr) -> Option<Slot> {
         [false, true].into_iter().find_map(|is_tree| {
             let chunk = self.chunks.get(self.chunk_of(name, is_tree))?;
@@ -114,7 +114,7 @@ impl Tree {
         })
     }
 
-    /// Makes the tree that follows from changes, of which no two are about one name.
+    /// Returns the tree with the changes applied. Each name may be changed only once.
     pub(super) fn changed(&self, changes: &[EntryChange]) -> Changed {
         let mut edits = self.by_chunk(changes);
         let nothing = [Arc::default()];
@@ -177,7 +177,7 @@ impl Tree {
 }
 
 impl ChunkEdit<'_> {
-    /// Encodes the chunk anew. An entry that stays keeps its bytes, however its mode is spelt.
+    /// Re-encodes the chunk. Unchanged entries keep their exact bytes, including non-canonical modes.
     fn apply<'a>(
         mut self,
         before: impl Iterator<Item = (EntryRef<'a>, &'a [u8])>,

@@ -1,8 +1,6 @@
-//! Makes the tree that follows from edits, refusing every edit that would destroy or follow something
-//! silently.
+//! Applies file edits to a tree. Edits that would overwrite another kind of entry or follow a link are refused.
 //!
-//! Each tree on the way is read once, whatever the number of edits below it, and nothing is added to the
-//! objects before the whole result is known.
+//! Each affected tree is read once, and no object is added until all edits have succeeded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -56,7 +54,7 @@ pub(super) fn apply(
     Ok(tree)
 }
 
-/// Adds the tree without entries, which is what is left when the last file goes.
+/// Adds the empty tree, which remains when the last file is removed.
 pub(super) fn add_empty(objects: &mut Objects) -> Result<ObjectId, StoreError> {
     let id = ObjectId::empty_tree(objects.hash_kind());
     let object = NewObject::Tree(Tree::empty(objects.hash_kind()), None);
@@ -64,7 +62,7 @@ pub(super) fn add_empty(objects: &mut Objects) -> Result<ObjectId, StoreError> {
     Ok(id)
 }
 
-/// An edit on its way down: what is left of its path.
+/// An edit with the remaining components of its path.
 struct Step<'a> {
     rest: &'a str,
     edit: &'a TreeEdit,
@@ -127,12 +125,12 @@ impl Rewrite<'_> {
             .map(Some)
     }
 
-    /// Rewrites what one name of a folder stands for.
+    /// Rewrites one entry of a directory.
     fn name(&mut self, before: Option<Slot>, below: Below<'_>) -> Result<Option<Slot>, StoreError> {
         let Below { here, deeper } = below;
         match here {
             None => self.deeper(before, deeper),
-            // A file that goes makes room for a folder of its name, and the other way round.
+            // A removed file can be replaced by a directory of the same name, and vice versa.
             Some(edit) if edit.content.is_none() => {
                 let without = self.file(before, edit)?;
                 self.deeper(without, deeper)
@@ -162,7 +160,7 @@ impl Rewrite<'_> {
         Ok(Some((mode, id)))
     }
 
-    /// Rewrites the folder that a name stands for.
+    /// Rewrites a subdirectory.
     fn deeper(
         &mut self,
         before: Option<Slot>,

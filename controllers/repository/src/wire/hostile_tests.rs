@@ -13,7 +13,7 @@ const MAIN: &str = "refs/heads/main";
 const SERVICE: &str = "git-receive-pack";
 const MOST_REFS: usize = 10;
 
-/// A real conversation, to be spoiled.
+/// A real session, to be spoiled.
 fn transcripts() -> Vec<Vec<u8>> {
     let id = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
     let mut refs = Vec::new();

@@ -1,7 +1,6 @@
-//! Git's protocol as parsers over bounded input: no connection, no clock, nothing of gix but ids.
+//! Parsers for the Git protocol over bounded input, without network or clock.
 //!
-//! Reading order: [`packet`] (lines with a length), [`refs`] (advertisements of both protocol
-//! generations), [`report`] (what became of a push).
+//! [`packet`] reads pkt-lines, [`refs`] advertisements, and [`report`] the status report of a push.
 
 pub(crate) mod packet;
 pub(crate) mod refs;

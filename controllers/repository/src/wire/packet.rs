@@ -18,7 +18,7 @@ pub(crate) enum Packet {
     ResponseEnd,
 }
 
-/// A stream that is not made of packets.
+/// An error while reading pkt-lines.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PacketError {
     /// The stream could not be read.
@@ -30,7 +30,7 @@ pub(crate) enum PacketError {
     /// The length is not one that a packet may have.
     #[error("a packet line has no valid length")]
     BadLength,
-    /// The server ended the conversation with a reason.
+    /// The server sent an `ERR` packet.
     #[error("the server reports an error")]
     ServerError(Vec<u8>),
 }

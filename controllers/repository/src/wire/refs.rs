@@ -1,4 +1,4 @@
-//! Advertisements: the old form (`info/refs` of both services) and the answer to `ls-refs`.
+//! Parses ref advertisements: protocol 0 and 1, and the response to protocol 2 `ls-refs`.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -8,7 +8,7 @@ use model::{BranchName, CommitId};
 use super::packet::{self, Packet, PacketError, PacketReader};
 use crate::advertisement::{Advertisement, Head, ObjectFormat};
 
-/// What the first lines of a server tell.
+/// The server's initial response.
 #[derive(Debug)]
 pub(crate) enum Greeting {
     /// Protocol 2: capabilities only; refs have to be asked for.
@@ -17,7 +17,7 @@ pub(crate) enum Greeting {
     Refs(Advertisement, Capabilities),
 }
 
-/// The words by which a server says what it can do.
+/// The capabilities that a server advertises.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct Capabilities(Vec<String>);
 
@@ -35,7 +35,7 @@ pub(crate) enum RefsError {
 }
 
 impl Capabilities {
-    /// Says whether the server names the capability, with or without a value.
+    /// Returns whether the server names the capability, with or without a value.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0
             .iter()
@@ -47,7 +47,7 @@ impl Capabilities {
         self.0.iter().find_map(|word| value_of(word, name))
     }
 
-    /// Returns the branch or other ref that `HEAD` is said to stand for.
+    /// Returns the advertised target of `HEAD`.
     fn head_target(&self) -> Option<&str> {
         self.0
             .iter()

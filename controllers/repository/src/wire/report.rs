@@ -1,4 +1,4 @@
-//! What became of a push: side-band channels around a report, and the verdict on one branch.
+//! Parses the side-band response to a push and its status report.
 
 use std::io::Read;
 
@@ -6,19 +6,19 @@ use super::packet::{self, Packet, PacketError, PacketReader};
 
 /// The most bytes of the report itself.
 const LONGEST_REPORT: usize = 64 * 1024;
-/// The most bytes kept of what the server says to people; more is read and dropped.
+/// The maximum number of bytes kept from side-band messages. The rest is discarded.
 const LONGEST_WORDS: usize = 8 * 1024;
 
 /// The answer to a push, complete or not.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Report {
-    /// `Ok` when the objects were taken, else the server's reason. `None`: the line never came.
+    /// The `unpack` status: `Ok`, the server's error, or `None` if the line is missing.
     pub(crate) unpack: Option<Result<(), String>>,
     /// The line of each ref.
     pub(crate) refs: Vec<RefLine>,
     /// Whether the end of the report was seen.
     pub(crate) complete: bool,
-    /// What the server (or its hooks) said to people, raw.
+    /// The raw messages from the server and its hooks.
     pub(crate) words: Vec<u8>,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct RefLine {
     pub(crate) redirected: bool,
 }
 
-/// What a report says about one ref.
+/// The reported status of one ref.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// It was moved.
@@ -44,8 +44,7 @@ pub(crate) enum Verdict {
     Unclear(&'static str),
 }
 
-/// Reads the answer. It never fails: whatever could be read is in the report, and the error says why there
-/// is no more.
+/// Reads the response. On an error, returns the partial report together with that error.
 pub(crate) fn read_report<R: Read>(reader: R, side_band: bool) -> (Report, Option<PacketError>) {
     let mut report = Report::default();
     let mut packets = PacketReader::new(reader);
@@ -60,7 +59,8 @@ pub(crate) fn read_report<R: Read>(reader: R, side_band: bool) -> (Report, Optio
 }
 
 impl Report {
-    /// Judges what happened to a ref. Accepted needs every sign: objects taken, our line, the end seen.
+    /// Returns the status of a ref. `Accepted` requires a successful unpack, an `ok` line for the ref and a
+    /// complete report.
     pub(crate) fn verdict(&self, name: &str) -> Verdict {
         if !self.complete {
             return Verdict::Unclear("the server's report is not complete");
@@ -81,7 +81,7 @@ impl Report {
     }
 }
 
-/// Splits the bands: 1 is the report, 2 and 3 are words for people, 3 ends the conversation.
+/// Splits the side bands: 1 is the report, 2 is progress, and 3 is a fatal error.
 fn demultiplex<R: Read>(
     packets: &mut PacketReader<R>,
     inner: &mut Vec<u8>,

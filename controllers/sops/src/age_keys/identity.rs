@@ -1,4 +1,4 @@
-//! Private keys.
+//! Age identities (private keys).
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,11 +9,11 @@ use zeroize::Zeroizing;
 
 use super::recipient::Recipient;
 
-/// Private keys that open documents. Never printed.
+/// Private keys for decrypting documents. Never printed.
 #[derive(Clone, Default)]
 pub struct Identities(Vec<age::x25519::Identity>);
 
-/// A line that is no private key that can be used. It is not shown.
+/// An unusable line in a key file. Its content is never shown.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidIdentity {
     /// A kind of key that is not supported.
@@ -24,7 +24,7 @@ pub enum InvalidIdentity {
         /// The kind of key.
         what: &'static str,
     },
-    /// Nothing that is known.
+    /// The line is not a recognizable key.
     #[error("line {line}: this is neither a comment nor an age private key")]
     Unknown {
         /// The line, counted from 1.
@@ -36,10 +36,10 @@ pub enum InvalidIdentity {
 }
 
 impl Identities {
-    /// Reads an entry or a file with any number of keys, blank lines and comments.
+    /// Parses a key file with any number of keys, blank lines and comments.
     ///
     /// # Errors
-    /// Returns the first line that is none of these, by its number.
+    /// Returns the number of the first invalid line.
     pub fn parse(text: &str) -> Result<Self, InvalidIdentity> {
         let mut found = Vec::new();
         for (index, line) in text.lines().enumerate() {
@@ -61,7 +61,7 @@ impl Identities {
         self.0.extend(other.0);
     }
 
-    /// Returns the public halves, sorted and each once.
+    /// Returns the public keys, sorted and deduplicated.
     pub fn recipients(&self) -> BTreeSet<Recipient> {
         self.0
             .iter()
@@ -69,7 +69,7 @@ impl Identities {
             .collect()
     }
 
-    /// Says whether there is no key.
+    /// Returns whether there is no key.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -100,7 +100,7 @@ fn invalid(line: usize, content: &str) -> InvalidIdentity {
     InvalidIdentity::Unsupported { line, what }
 }
 
-/// A private key made just now.
+/// A newly generated private key.
 pub struct NewIdentity(age::x25519::Identity);
 
 impl NewIdentity {
@@ -109,12 +109,12 @@ impl NewIdentity {
         Self(age::x25519::Identity::generate())
     }
 
-    /// Returns the public half.
+    /// Returns the public key.
     pub fn recipient(&self) -> Recipient {
         Recipient::of(self.0.to_public())
     }
 
-    /// Returns the content of a `*.agekey` entry: a comment with the public half, and the key.
+    /// Returns the content of a `*.agekey` entry: a comment with the public key, and the key.
     pub fn entry(&self) -> Secret<Zeroizing<String>> {
         let key = self.0.to_string();
         Secret::new(Zeroizing::new(format!(
@@ -131,7 +131,7 @@ impl NewIdentity {
 }
 
 impl fmt::Debug for NewIdentity {
-    /// Shows the public half only.
+    /// Shows the public key only.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "NewIdentity({})", self.recipient())
     }

@@ -1,7 +1,6 @@
-//! Keys of people: who a document is sealed for, and who opens it. The only place that uses the `age` crate.
+//! Age recipients and identities. This is the only module that uses the `age` crate.
 //!
-//! The ephemeral keys inside a wrapped data key are drawn by `age` itself from the system; everything else that
-//! is random in this crate comes from the caller.
+//! `age` draws its ephemeral keys from the system. All other randomness in this crate comes from the caller.
 
 mod identity;
 mod recipient;
@@ -18,18 +17,18 @@ use crate::ciphertext::DataKey;
 /// The data key of a document, encrypted for one recipient.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WrappedKey {
-    /// As it stands in the file. It may be of a kind that we cannot encrypt for.
+    /// The recipient as written in the file. It may be of an unsupported type.
     pub(crate) recipient: String,
     /// An age file in its armoured form.
     pub(crate) encrypted: String,
 }
 
-/// Why a data key cannot be had.
+/// A failure to unwrap a data key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unwrap {
     /// None of the identities fits.
     NoIdentity,
-    /// One fits, and what it opens is damaged.
+    /// An identity matches, but the wrapped key is damaged.
     Broken,
 }
 
@@ -43,7 +42,7 @@ pub(crate) fn wrap(key: &DataKey, recipient: &Recipient) -> WrappedKey {
     }
 }
 
-/// Opens the first data key that one of the identities opens.
+/// Decrypts the first data key that matches one of the identities.
 pub(crate) fn unwrap(keys: &[WrappedKey], identities: &Identities) -> Result<DataKey, Unwrap> {
     let mut worst = Unwrap::NoIdentity;
     for key in keys {

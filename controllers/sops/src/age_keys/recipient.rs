@@ -1,4 +1,4 @@
-//! Public keys.
+//! Age recipients (public keys).
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -6,14 +6,14 @@ use std::str::FromStr;
 
 use zeroize::Zeroizing;
 
-/// Whom a document is sealed for: an X25519 public key, `age1…`.
+/// An X25519 public key, `age1…`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Recipient {
     text: String,
     inner: age::x25519::Recipient,
 }
 
-/// A text that is no recipient that a document can be sealed for.
+/// A string that is not a supported recipient.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRecipient {
     /// A kind of key that is not supported.
@@ -24,10 +24,10 @@ pub enum InvalidRecipient {
         /// The recipient.
         recipient: String,
     },
-    /// A private key stands where a public one belongs.
+    /// A private key was given instead of a public one.
     #[error("a private key stands where a recipient belongs; replace it, and the key with it")]
     PrivateKey,
-    /// Nothing that is known.
+    /// The string is not a recognizable key.
     #[error("{recipient} is no age recipient")]
     Unknown {
         /// The text.
@@ -74,7 +74,7 @@ impl FromStr for Recipient {
     }
 }
 
-/// Returns what is shown of a text that is no recipient: the beginning of its first word.
+/// Returns the part of an invalid recipient that is safe to show: the start of its first word.
 fn shown(text: &str) -> String {
     const LONGEST: usize = 128;
     let word = text.split_whitespace().next().unwrap_or_default();
@@ -86,7 +86,7 @@ fn shown(text: &str) -> String {
     }
 }
 
-/// Names the kind of a recipient that the real tool may know and we do not.
+/// Names a recipient type that sops supports and this crate does not.
 fn unsupported(text: &str) -> Option<&'static str> {
     let plugin = || {
         let name = text.strip_prefix("age1")?.split_once('1')?.0;
