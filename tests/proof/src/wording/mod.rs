@@ -26,13 +26,13 @@ pub use generate::{PIECES, source};
 pub struct Commit {
     author: Author,
     deliveries: Vec<Delivery>,
-    told: ShownValue,
+    told: OracleAnswer,
 }
 
 /// The commit as Go is told of it.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct ShownValue {
+struct OracleAnswer {
     author: String,
     git_target: String,
     count: usize,
@@ -103,7 +103,7 @@ pub fn commit(rng: &mut Rng) -> Commit {
             impersonated_by: None,
         })
     };
-    let mut told = ShownValue {
+    let mut told = OracleAnswer {
         author: username.to_owned(),
         git_target: "shop".to_owned(),
         count: 1 + rng.below(4),

@@ -4,14 +4,14 @@ use anyhow::{Result, ensure};
 use e2e::cluster::Cluster;
 use e2e::stage::{FOLDER, Stage};
 
-use super::story::{ALICES_EDIT, BOBS_FILE, ShownValue, WRITTEN, WRITTEN_FILE};
+use super::story::{ALICES_EDIT, BOBS_FILE, Commits, WRITTEN, WRITTEN_FILE};
 use super::terminal::{heading, say};
 
 /// The author and committer that a target has until it configures another one.
 pub(super) const AUTHOR: &str = "GitOps Reverser <noreply@configbutler.ai>";
 
 /// Fails with the first thing that is not as it should be, and says what is.
-pub(super) fn check<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<()> {
+pub(super) fn check<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
     heading("Checked");
     one_line_and_its_comment(stage, told)?;
     say("alice's commit changes exactly one line, and the comments are where they were");
@@ -40,7 +40,7 @@ pub(super) fn is_attributed<C: Cluster>(stage: &Stage<C>) -> bool {
     arguments.any(|argument| argument == "--author-attribution=true")
 }
 
-fn one_line_and_its_comment<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<()> {
+fn one_line_and_its_comment<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
     let changed = changes(stage, &told.edited_by_alice)?;
     let wanted = format!("1\t1\t{FOLDER}/{WRITTEN_FILE}");
     ensure!(
@@ -58,7 +58,7 @@ fn one_line_and_its_comment<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> 
     Ok(())
 }
 
-fn bobs_object<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<()> {
+fn bobs_object<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
     let path = format!("{FOLDER}/{BOBS_FILE}");
     let steps = [
         (&told.created_by_bob, "7\t0"),
@@ -76,7 +76,7 @@ fn bobs_object<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<()> {
     Ok(())
 }
 
-fn history<C: Cluster>(stage: &Stage<C>, told: &ShownValue) -> Result<()> {
+fn history<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
     let range = format!("{}..main", told.seed);
     let git = |arguments: &[&str]| stage.repository.git(arguments);
     let commits = git(&["rev-list", "--reverse", &range])?;

@@ -75,7 +75,7 @@ impl Editor {
 }
 
 /// The commits that the edits became.
-pub(super) struct ShownValue {
+pub(super) struct Commits {
     /// The commit that the person's folder was written in.
     pub(super) seed: String,
     pub(super) edited_by_alice: String,
@@ -89,7 +89,7 @@ pub(super) fn tell<C: Cluster>(
     stage: &mut Stage<C>,
     [alice, bob]: &[Editor; 2],
     interrupt: &Interrupt,
-) -> Result<ShownValue> {
+) -> Result<Commits> {
     heading("A folder that a person wrote");
     say(&format!("{FOLDER}/{WRITTEN_FILE} on the branch main:"));
     say("");
@@ -111,7 +111,7 @@ pub(super) fn tell<C: Cluster>(
     let edited_by_bob = becomes(&|| bob.edit("flags", BOBS_EDIT))?;
     super::save::show(bob)?;
     let deleted_by_bob = becomes(&|| bob.run(&["delete", "configmap", "flags", "-n", TEAM]))?;
-    Ok(ShownValue {
+    Ok(Commits {
         seed,
         edited_by_alice,
         created_by_bob,

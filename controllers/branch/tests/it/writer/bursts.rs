@@ -3,7 +3,7 @@
 use testkit::{GitServer, Workbench};
 
 use crate::writer::history;
-use crate::writer::support::{Edit, FieldLines, Writer};
+use crate::writer::support::{Directories, Edit, Writer};
 
 /// Hands the edits over, one person after the other without a pause, and returns what the history says.
 fn published(by_person: Vec<Vec<Edit>>) -> Vec<Edit> {
@@ -15,7 +15,7 @@ fn published(by_person: Vec<Vec<Edit>>) -> Vec<Edit> {
         .unwrap();
     let bench = Workbench::new("bursts").unwrap();
     let url = server.url("platform");
-    let places = FieldLines {
+    let places = Directories {
         data: bench.folder(),
         url: &url,
     };

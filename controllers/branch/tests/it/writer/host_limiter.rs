@@ -7,7 +7,7 @@ use model::RepositoryUrl;
 use testkit::{GitServer, Workbench};
 
 use crate::writer::history;
-use crate::writer::support::{Edit, FieldLines, Writer};
+use crate::writer::support::{Directories, Edit, Writer};
 
 #[test]
 fn a_writer_without_a_turn_accepts_changes_and_asks_the_host_nothing() {
@@ -19,7 +19,7 @@ fn a_writer_without_a_turn_accepts_changes_and_asks_the_host_nothing() {
         .unwrap();
     let bench = Workbench::new("turns").unwrap();
     let url = server.url("platform");
-    let places = FieldLines {
+    let places = Directories {
         data: bench.folder(),
         url: &url,
     };

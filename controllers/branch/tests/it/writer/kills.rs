@@ -11,7 +11,7 @@ use branch::journal::Journal;
 use testkit::{GitServer, Workbench, wait};
 
 use crate::writer::history;
-use crate::writer::support::{Edit, FieldLines, Writer};
+use crate::writer::support::{Directories, Edit, Writer};
 
 /// Set in the process that is killed: the data folder, the address of the repository, and the first number of each person.
 pub(crate) const ROLE: &str = "BRANCH_WRITER_PROCESS";
@@ -48,7 +48,7 @@ fn writer_process() {
     let [data, url, first @ ..] = &role.split(' ').collect::<Vec<_>>()[..] else {
         panic!("{role}")
     };
-    let places = FieldLines {
+    let places = Directories {
         data: Path::new(data),
         url,
     };
@@ -97,12 +97,12 @@ fn start(role: &str) -> (Child, mpsc::Receiver<String>) {
 
 /// What became of the edits, as far as the process that made them told.
 #[derive(Default)]
-struct ShownValue {
+struct Progress {
     handed: BTreeSet<(String, u64)>,
     accepted: BTreeSet<(String, u64)>,
 }
 
-impl ShownValue {
+impl Progress {
     fn take(&mut self, line: &str) {
         let words: Vec<_> = line.split(' ').collect();
         if let ["handing" | "accepted", by, number] = words[..] {
@@ -133,7 +133,7 @@ fn d33_after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
     let data = bench.path("data");
     std::fs::create_dir(&data).unwrap();
     let url = server.url("platform");
-    let mut reported = ShownValue::default();
+    let mut reported = Progress::default();
     let (mut recovered, mut published) = (0, 0);
     for _ in 0..kills {
         let first: Vec<_> = (0..)
@@ -162,7 +162,7 @@ fn d33_after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
         while let Ok(line) = lines.recv() {
             reported.take(&line);
         }
-        let places = FieldLines {
+        let places = Directories {
             data: &data,
             url: &url,
         };
@@ -185,11 +185,11 @@ fn finish(data: &Path, url: &str) {
     let last = lines.iter().find(|line| line.starts_with("unpublished"));
     assert_eq!(last.as_deref(), Some("unpublished 0"));
     assert!(child.wait().unwrap().success());
-    let recovered = FieldLines { data, url }.journal().recover();
+    let recovered = Directories { data, url }.journal().recover();
     assert!(recovered.deliveries.is_empty(), "{recovered:?}");
 }
 
-fn classify(reported: &ShownValue, edits: &[Edit]) {
+fn classify(reported: &Progress, edits: &[Edit]) {
     let mut found: BTreeMap<(String, u64), u32> = BTreeMap::new();
     let mut newest: BTreeMap<&str, u64> = BTreeMap::new();
     for edit in edits {

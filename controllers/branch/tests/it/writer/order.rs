@@ -12,7 +12,7 @@ use model::{FolderPath, Now, Sensitivity};
 use testkit::{GitServer, Workbench};
 
 use crate::writer::history;
-use crate::writer::support::{Edit, FieldLines, Writer, around};
+use crate::writer::support::{Directories, Edit, Writer, around};
 
 /// A journal that waits until it may go on, and notes what it was asked for.
 struct Slow {
@@ -421,7 +421,9 @@ async fn wait_for(writer: &Writer, wanted: impl Fn(&JournalState) -> bool) {
     tokio::time::timeout(deadline, reached).await.unwrap();
 }
 
-fn with_places<F: Future<Output = ()>>(act: impl FnOnce(Arc<GitServer>, FieldLines<'static>) -> F) {
+fn with_places<F: Future<Output = ()>>(
+    act: impl FnOnce(Arc<GitServer>, Directories<'static>) -> F,
+) {
     let server = Arc::new(GitServer::start().unwrap());
     server
         .create_repository("platform")
@@ -433,5 +435,5 @@ fn with_places<F: Future<Output = ()>>(act: impl FnOnce(Arc<GitServer>, FieldLin
     let data: &'static std::path::Path = Box::leak(bench.folder().to_owned().into_boxed_path());
     let url: &'static str = Box::leak(server.url("platform").into_boxed_str());
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    runtime.block_on(act(server, FieldLines { data, url }));
+    runtime.block_on(act(server, Directories { data, url }));
 }

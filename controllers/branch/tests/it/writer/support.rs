@@ -35,12 +35,12 @@ pub(crate) struct Writer {
 }
 
 /// The two folders of a writer below its data folder.
-pub(crate) struct FieldLines<'a> {
+pub(crate) struct Directories<'a> {
     pub(crate) data: &'a Path,
     pub(crate) url: &'a str,
 }
 
-impl FieldLines<'_> {
+impl Directories<'_> {
     pub(crate) fn journal(&self) -> FileJournal {
         let owner = Owner {
             uid: Uid::new("a-uid").unwrap(),
@@ -87,14 +87,14 @@ impl FieldLines<'_> {
 
 impl Writer {
     /// Starts a writer on a data folder, with its target configured.
-    pub(crate) async fn start(places: &FieldLines<'_>) -> Self {
+    pub(crate) async fn start(places: &Directories<'_>) -> Self {
         let journal = Box::new(places.journal());
         Self::start_with(places, journal, Arc::new(SystemClock::start())).await
     }
 
     /// Starts one that shares its turns with others.
     pub(crate) async fn start_among(
-        places: &FieldLines<'_>,
+        places: &Directories<'_>,
         host_limiter: &Arc<HostLimiter>,
     ) -> Self {
         let journal = Box::new(places.journal());
@@ -107,14 +107,14 @@ impl Writer {
     }
 
     pub(crate) async fn start_with(
-        places: &FieldLines<'_>,
+        places: &Directories<'_>,
         journal: Box<dyn Journal>,
         clock: Arc<dyn Clock>,
     ) -> Self {
         Self::start_in(places, around(journal, clock)).await
     }
 
-    pub(crate) async fn start_in(places: &FieldLines<'_>, around: Dependencies) -> Self {
+    pub(crate) async fn start_in(places: &Directories<'_>, around: Dependencies) -> Self {
         let (actor, handle, view) = BranchActor::new(
             places.identity(),
             settings(),

@@ -11,7 +11,7 @@ use crate::plan::{FileContent, Intent, Mode};
 use crate::preview;
 
 /// What an explanation says, in words.
-struct ShownValue {
+struct Summary {
     supplier: String,
     differences: Vec<String>,
     action: String,
@@ -21,11 +21,11 @@ struct ShownValue {
     fixed: Option<FilesInMemory>,
 }
 
-fn told(files: &FilesInMemory, explanation: &Explanation) -> ShownValue {
-    let word = |told: &super::ShownValue| match told {
-        super::ShownValue::Absent => "nothing".to_owned(),
-        super::ShownValue::Value(value) => value.to_string(),
-        super::ShownValue::Withheld => "(withheld)".to_owned(),
+fn told(files: &FilesInMemory, explanation: &Explanation) -> Summary {
+    let word = |told: &super::Summary| match told {
+        super::Summary::Absent => "nothing".to_owned(),
+        super::Summary::Value(value) => value.to_string(),
+        super::Summary::Withheld => "(withheld)".to_owned(),
     };
     let difference = |one: &Difference| {
         format!(
@@ -42,7 +42,7 @@ fn told(files: &FilesInMemory, explanation: &Explanation) -> ShownValue {
         Some(Change::Setting { name, value }) => (None, Some((name, value))),
         None => (None, None),
     };
-    ShownValue {
+    Summary {
         supplier: explanation
             .supplier
             .as_ref()
@@ -70,7 +70,7 @@ fn told(files: &FilesInMemory, explanation: &Explanation) -> ShownValue {
 }
 
 /// Explains the one refused object; the plan is otherwise the preview, and the fix lands the object.
-fn explained(files: &FilesInMemory, wish: &Arc<DesiredObject>, policy: &Policy) -> ShownValue {
+fn explained(files: &FilesInMemory, wish: &Arc<DesiredObject>, policy: &Policy) -> Summary {
     let desired_changes = [upsert(wish)];
     let mut outcome = plan(files, &desired_changes, policy, Mode::Explain);
     let explanations = std::mem::take(&mut outcome.explanations);

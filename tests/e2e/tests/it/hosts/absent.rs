@@ -2,7 +2,7 @@
 
 use e2e::stage::{FOLDER, Stage};
 
-use super::{Place, cases, stage, together};
+use super::{Tenant, cases, stage, together};
 
 #[test]
 fn case_12_13_14_what_is_absent_is_begun_where_it_belongs_or_said_to_be_missing() {
@@ -30,7 +30,7 @@ fn case_12_13_14_what_is_absent_is_begun_where_it_belongs_or_said_to_be_missing(
 }
 
 fn case_12_an_empty_repository_gains_refs(stage: &Stage, case: &str) {
-    let place = Place::empty(stage, case);
+    let place = Tenant::empty(stage, case);
     let mut mirror = place.mirror();
     "live".clone_into(&mut mirror.branch);
     place.start(&mirror);
@@ -44,7 +44,7 @@ fn case_12_an_empty_repository_gains_refs(stage: &Stage, case: &str) {
 }
 
 fn case_12_an_empty_repository_gets_its_first_commit(stage: &Stage, case: &str) {
-    let place = Place::empty(stage, case);
+    let place = Tenant::empty(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
     place.publish("settings", "second");
@@ -54,7 +54,7 @@ fn case_12_an_empty_repository_gets_its_first_commit(stage: &Stage, case: &str) 
 }
 
 fn case_13_a_detached_head(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let before = place.tip("main");
     let detach = ["update-ref", "--no-deref", "HEAD", &before];
     place.repository.git(&detach).unwrap();
@@ -68,7 +68,7 @@ fn case_13_a_detached_head(stage: &Stage, case: &str) {
 }
 
 fn case_13_a_head_without_a_branch_and_a_named_parent(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let before = place.tip("main");
     let dangle = ["symbolic-ref", "HEAD", "refs/heads/nowhere"];
     place.repository.git(&dangle).unwrap();
@@ -87,10 +87,10 @@ fn waits_for_its_parent(
     stage: &Stage,
     case: &str,
     parent: Option<&str>,
-    spoil: impl FnOnce(&Place<'_>),
-    repair: impl FnOnce(&Place<'_>),
+    spoil: impl FnOnce(&Tenant<'_>),
+    repair: impl FnOnce(&Tenant<'_>),
 ) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let before = place.tip("main");
     spoil(&place);
     let mut mirror = place.mirror();
@@ -113,7 +113,7 @@ fn waits_for_its_parent(
 }
 
 fn b012_a_head_without_a_branch(stage: &Stage, case: &str) {
-    let point = |place: &Place<'_>, branch: &str| {
+    let point = |place: &Tenant<'_>, branch: &str| {
         let reference = format!("refs/heads/{branch}");
         let point = ["symbolic-ref", "HEAD", &reference];
         place.repository.git(&point).unwrap();
@@ -128,7 +128,7 @@ fn b012_a_head_without_a_branch(stage: &Stage, case: &str) {
 }
 
 fn b012_a_repository_with_a_tag_alone(stage: &Stage, case: &str) {
-    let run = |place: &Place<'_>, arguments: &[&str]| {
+    let run = |place: &Tenant<'_>, arguments: &[&str]| {
         place.repository.git(arguments).unwrap();
     };
     waits_for_its_parent(
@@ -157,7 +157,7 @@ fn b021_a_named_parent_that_is_missing(stage: &Stage, case: &str) {
 }
 
 fn case_14_a_deleted_branch_with_a_named_parent(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let branch = ["branch", "stable", "main"];
     place.repository.git(&branch).unwrap();
     let mut mirror = place.mirror();
@@ -188,7 +188,7 @@ fn case_14_a_deleted_branch_with_a_named_parent(stage: &Stage, case: &str) {
 }
 
 fn case_14_the_default_branch_is_deleted(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
     place.wait_ready();
@@ -210,7 +210,7 @@ fn case_14_the_default_branch_is_deleted(stage: &Stage, case: &str) {
 }
 
 fn b005_a_merged_branch_is_deleted(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "reverser/edits".clone_into(&mut mirror.branch);
     mirror.parent = Some("main".to_owned());
@@ -233,7 +233,7 @@ fn b005_a_merged_branch_is_deleted(stage: &Stage, case: &str) {
 }
 
 fn b008_a_branch_on_which_nothing_happens(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
     let before = place.tip("main");
@@ -257,7 +257,7 @@ fn b008_a_branch_on_which_nothing_happens(stage: &Stage, case: &str) {
 }
 
 fn b006_a_branch_that_waits_while_its_parent_goes_on(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "late".clone_into(&mut mirror.branch);
     place.start(&mirror);
@@ -278,7 +278,7 @@ fn b006_a_branch_that_waits_while_its_parent_goes_on(stage: &Stage, case: &str) 
 }
 
 fn b021_a_parent_without_a_common_commit(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let person = place.person();
     let orphan = ["checkout", "--quiet", "--orphan", "release/1.2"];
     person.git(&orphan).unwrap();

@@ -8,7 +8,7 @@ use serde_json::json;
 use testkit::relay::{Fate, Relay, answer};
 use testkit::{Access, GitServer, Shown, wait};
 
-use super::{Place, cases, stage, together};
+use super::{Tenant, cases, stage, together};
 
 #[test]
 fn case_9_10_11_20_24_27_who_is_not_let_in_says_why_and_goes_on_when_it_is() {
@@ -46,7 +46,7 @@ fn answered(stage: &Stage, case: &str, words: &'static str, fate: Fate, told: &s
             }
         }
     });
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mirror = place.mirror_through(&relay);
     place.start(&mirror);
     let theirs = place.push_of_a_person("theirs.txt");
@@ -78,7 +78,7 @@ fn case_9_a_token_expires_within_the_session(stage: &Stage, case: &str) {
 
 fn case_9_a_token_is_replaced(stage: &Stage, case: &str) {
     let host = host();
-    let place = Place::seeded_at(&host, stage, case);
+    let place = Tenant::seeded_at(&host, stage, case);
     place.start(&place.mirror());
     place.publish("settings", "before");
     let theirs = place.push_of_a_person("theirs.txt");
@@ -93,7 +93,7 @@ fn case_9_a_token_is_replaced(stage: &Stage, case: &str) {
 
 fn case_10_a_token_that_may_only_read(stage: &Stage, case: &str) {
     let host = host();
-    let place = Place::seeded_at(&host, stage, case);
+    let place = Tenant::seeded_at(&host, stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
     host.set_read_only(true);
@@ -135,7 +135,7 @@ fn case_11_the_other_service_answers(stage: &Stage, case: &str) {
 }
 
 fn case_20_a_push_that_is_too_large(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
     let limit = ["config", "receive.maxInputSize", "20k"];
@@ -155,7 +155,7 @@ fn case_20_a_push_that_is_too_large(stage: &Stage, case: &str) {
 }
 
 fn case_24_a_redirect_on_the_same_host(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let name = place.name.clone();
     let relay = Relay::start(stage.git.address(), move |line| {
         let service = line.split_once("/moved.git/info/refs?");
@@ -176,8 +176,8 @@ fn case_24_a_redirect_on_the_same_host(stage: &Stage, case: &str) {
 fn case_24_a_redirect_to_another_host(stage: &Stage, case: &str) {
     // Whoever it leads to takes everybody, and notes who brings a credential.
     let other = GitServer::start().unwrap();
-    let theirs = Place::seeded_at(&other, stage, case);
-    let place = Place::seeded(stage, case);
+    let theirs = Tenant::seeded_at(&other, stage, case);
+    let place = Tenant::seeded(stage, case);
     let target = other.url(&theirs.name);
     let relay = Relay::start(stage.git.address(), move |line| {
         let service = line.split_once("/info/refs?");
@@ -217,7 +217,7 @@ fn case_27_certificates(stage: &Stage, case: &str) {
         .access(Access::basic(GIT_USER, GIT_PASSWORD))
         .start()
         .unwrap();
-    let place = Place::seeded_at(&host, stage, case);
+    let place = Tenant::seeded_at(&host, stage, case);
     stage.start_mirror(&place.mirror()).unwrap();
     let told = "no trusted TLS connection: ";
     let conditions = stage.conditions(&place.name, "gitprovider/platform");
@@ -254,7 +254,7 @@ fn host() -> GitServer {
 }
 
 /// Adds to the Secret that opens the repository.
-fn give(place: &Place<'_>, entries: &serde_json::Value) {
+fn give(place: &Tenant<'_>, entries: &serde_json::Value) {
     let patch = json!({"stringData": entries}).to_string();
     let change = [
         "patch",

@@ -3,16 +3,16 @@
 use e2e::mirror::Mirror;
 use serde_json::json;
 
-use super::{Place, stage};
+use super::{Tenant, stage};
 
 #[test]
 fn b010_the_second_claim_names_the_holder_and_takes_over_when_the_grant_is_revoked() {
     let mut stage = stage(&[]);
-    let first = Place::seeded(&stage, "first");
+    let first = Tenant::seeded(&stage, "first");
     first.start(&first.mirror());
-    let second = Place {
+    let second = Tenant {
         name: "second".to_owned(),
-        ..Place::again(&stage, "first")
+        ..Tenant::again(&stage, "first")
     };
     let namespace = second.name.clone();
     stage

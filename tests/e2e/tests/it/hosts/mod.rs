@@ -86,14 +86,14 @@ fn name_of(case: &str) -> String {
 }
 
 /// A repository and the namespace that is mirrored into it.
-struct Place<'a> {
+struct Tenant<'a> {
     stage: &'a Stage,
     host: &'a GitServer,
     name: String,
     repository: Repository,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Tenant<'a> {
     /// Makes an empty repository that takes nothing but fast-forwards.
     fn empty(stage: &'a Stage, case: &str) -> Self {
         Self::empty_at(&stage.git, stage, case)

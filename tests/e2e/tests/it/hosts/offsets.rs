@@ -8,7 +8,7 @@ use serde_json::json;
 use testkit::wait;
 use testkit::wire::{Break, Way, Wire};
 
-use super::{Place, cases, stage, together};
+use super::{Tenant, cases, stage, together};
 use crate::rng::{Rng, from_environment};
 
 const ROUNDS: u64 = 2;
@@ -55,7 +55,7 @@ fn breaks(stage: &Stage, case: &str, way: Way, how: Break) {
     });
     let mut rng = Rng(of_case);
     let wire = Wire::whole(stage.git.address()).unwrap();
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     mirror.url = format!("http://127.0.0.1:{}/{}.git", wire.port(), place.name);
     place.start(&mirror);

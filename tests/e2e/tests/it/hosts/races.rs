@@ -2,7 +2,7 @@
 
 use e2e::stage::{FOLDER, Stage};
 
-use super::{OUT_OF_QUARANTINE, Place, cases, stage, together};
+use super::{OUT_OF_QUARANTINE, Tenant, cases, stage, together};
 
 #[test]
 fn case_15_16_17_32_whoever_was_faster_is_built_on_and_nobody_is_overwritten() {
@@ -24,7 +24,7 @@ fn case_15_16_17_32_whoever_was_faster_is_built_on_and_nobody_is_overwritten() {
 }
 
 /// Does this once, on the server, when the next push has been compared and its objects have come.
-fn within_the_next_push(place: &Place<'_>, script: &str) {
+fn within_the_next_push(place: &Tenant<'_>, script: &str) {
     let script = format!("#!/bin/sh\nset -e\nrm \"$0\"\n{OUT_OF_QUARANTINE}{script}\n");
     place
         .repository
@@ -33,7 +33,7 @@ fn within_the_next_push(place: &Place<'_>, script: &str) {
 }
 
 fn b003_somebody_pushes_between_two_edits(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let mut kept = vec![place.tip("main")];
     for value in ["first", "second", "third"] {
@@ -47,7 +47,7 @@ fn b003_somebody_pushes_between_two_edits(stage: &Stage, case: &str) {
 }
 
 fn case_15_the_branch_moves_within_the_session(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     within_the_next_push(
         &place,
@@ -63,7 +63,7 @@ fn case_15_the_branch_moves_within_the_session(stage: &Stage, case: &str) {
 }
 
 fn case_16_somebody_creates_the_branch_first(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "live".clone_into(&mut mirror.branch);
     place.start(&mirror);
@@ -80,7 +80,7 @@ fn case_16_somebody_creates_the_branch_first(stage: &Stage, case: &str) {
 }
 
 fn case_17_the_parent_moves_before_the_branch_is_created(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "live".clone_into(&mut mirror.branch);
     place.start(&mirror);
@@ -94,7 +94,7 @@ fn case_17_the_parent_moves_before_the_branch_is_created(stage: &Stage, case: &s
 }
 
 fn case_32_the_branch_is_set_back(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
     let back = place.tip("main");
@@ -110,7 +110,7 @@ fn case_32_the_branch_is_set_back(stage: &Stage, case: &str) {
 }
 
 fn case_32_the_branch_is_rewritten_from_another_root(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
     let person = place.person();
@@ -130,7 +130,7 @@ fn case_32_the_branch_is_rewritten_from_another_root(stage: &Stage, case: &str) 
 }
 
 fn b009_somebody_commits_the_same_bytes_first(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
     let person = place.person();
@@ -150,7 +150,7 @@ fn b009_somebody_commits_the_same_bytes_first(stage: &Stage, case: &str) {
 }
 
 fn b011_whatever_is_beside_the_folder_stays(stage: &Stage, case: &str) {
-    let place = Place::empty(stage, case);
+    let place = Tenant::empty(stage, case);
     let foreign = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: keep}\n";
     let notes = format!("{FOLDER}/NOTES.md");
     let stale = place.path("stale");

@@ -5,7 +5,7 @@ use std::fs;
 use e2e::stage::{GIT_PASSWORD, Stage};
 use testkit::wait;
 
-use super::{Place, cases, stage, together};
+use super::{Tenant, cases, stage, together};
 
 /// No token of anybody, and it looks like one.
 const TOKEN: &str = "ghp_9kD2wQe7RtYuIoPaSdFgHjKlZxCvBnM1q2W3";
@@ -28,7 +28,7 @@ fn case_18_19_25_a_refusal_is_told_in_the_hosts_words_and_what_waited_lands_by_i
 }
 
 fn b002_an_update_hook_refuses(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "before");
     place.wait_ready();
@@ -85,7 +85,7 @@ exit 1
 }
 
 fn b013_b014_a_pre_receive_hook_refuses(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
     // A rule about authors, as hosts have it.
@@ -125,7 +125,7 @@ done
 }
 
 fn case_19_a_hidden_branch(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
     let hide = ["config", "receive.hideRefs", "refs/heads/main"];
@@ -145,7 +145,7 @@ fn case_19_a_hidden_branch(stage: &Stage, case: &str) {
 }
 
 fn case_18_a_lock_is_held(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
     let lock = place.repository.path().join("refs/heads/main.lock");
@@ -161,7 +161,7 @@ fn case_18_a_lock_is_held(stage: &Stage, case: &str) {
 }
 
 fn case_18_names_that_git_cannot_keep_together(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let before = place.tip("main");
     let branch = ["branch", "topic/old", "main"];
     place.repository.git(&branch).unwrap();
@@ -180,7 +180,7 @@ fn case_18_names_that_git_cannot_keep_together(stage: &Stage, case: &str) {
 }
 
 fn case_25_a_hook_that_takes_35_seconds(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
     let script = "#!/bin/sh\nexec sleep 35\n";

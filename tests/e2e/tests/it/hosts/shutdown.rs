@@ -13,7 +13,7 @@ use testkit::wait;
 use testkit::wire::{Break, Way, Wire};
 
 use super::stores::{files_below, store_of};
-use super::{Case, Place, stage, together};
+use super::{Case, Tenant, stage, together};
 
 /// More than a push carries in one breath.
 const BULK: usize = 200_000;
@@ -56,11 +56,11 @@ fn case_35_an_end_in_any_phase_of_a_push_leaves_each_edit_to_be_made_once() {
             (PACK, &|stage, case| pack_is_on_its_way(stage, case, &wire)),
         ],
     );
-    let stores = [HALF_MADE, A_FILE].map(|case| store_of(&Place::again(&stage, case)));
+    let stores = [HALF_MADE, A_FILE].map(|case| store_of(&Tenant::again(&stage, case)));
 
     stage.stop_operator().unwrap();
     for case in [WINDOW, IN_TIME] {
-        let place = Place::again(&stage, case);
+        let place = Tenant::again(&stage, case);
         assert_eq!(place.repository.commits("main").unwrap().len(), 2, "{case}");
     }
     b017_leave_half_made_stores(&stores);
@@ -87,14 +87,14 @@ const TOO_LATE: &str = "a_report_that_comes_too_late";
 const PACK: &str = "a_pack_is_on_its_way";
 
 fn is_published(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
 }
 
 /// What was under way is there once, and the next edit follows.
 fn goes_on(stage: &Stage, case: &str) {
-    let place = Place::again(stage, case);
+    let place = Tenant::again(stage, case);
     let hook = place.repository.remove_hook("pre-receive");
     assert_eq!(hook.is_ok(), [IN_TIME, TOO_LATE].contains(&case));
     place.wait("settings", "first");
@@ -113,7 +113,7 @@ fn b017_leave_half_made_stores([half_made, a_file]: &[PathBuf; 2]) {
 }
 
 /// Each edit is in history once, on top of what was there.
-fn check(place: &Place<'_>, branch: &str, object: &str, values: &[&str]) {
+fn check(place: &Tenant<'_>, branch: &str, object: &str, values: &[&str]) {
     let root = ["rev-list", "--max-parents=0", "main"];
     let root = place.repository.git(&root).unwrap();
     let oracle = place.oracle(branch, &[&root]);
@@ -121,7 +121,7 @@ fn check(place: &Place<'_>, branch: &str, object: &str, values: &[&str]) {
 }
 
 fn window_is_open(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "50s".clone_into(&mut mirror.idle_timeout);
     place.start(&mirror);
@@ -135,7 +135,7 @@ fn window_is_open(stage: &Stage, case: &str) {
 }
 
 fn b007_edits_on_a_branch_of_its_own(stage: &Stage, case: &str) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "fresh".clone_into(&mut mirror.branch);
     place.start(&mirror);
@@ -146,7 +146,7 @@ fn b007_edits_on_a_branch_of_its_own(stage: &Stage, case: &str) {
 }
 
 fn b007_edits_go_on(stage: &Stage, case: &str) {
-    let place = Place::again(stage, case);
+    let place = Tenant::again(stage, case);
     for value in ["third", "fourth"] {
         place.edit("settings", value);
         place.wait_on("fresh", "settings", value);
@@ -160,7 +160,7 @@ fn b007_edits_go_on(stage: &Stage, case: &str) {
 const OBJECTS: usize = 5;
 
 fn b149_nothing_can_be_published(stage: &Stage, case: &str, relay: &Relay, is_down: &AtomicBool) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror_through(relay));
     is_down.store(true, Ordering::SeqCst);
     for value in ["first", "second"] {
@@ -204,7 +204,7 @@ fn b149_nothing_can_be_published(stage: &Stage, case: &str, relay: &Relay, is_do
 }
 
 fn b149_each_edit_is_there(stage: &Stage, case: &str) {
-    let place = Place::again(stage, case);
+    let place = Tenant::again(stage, case);
     for object in 0..OBJECTS {
         let object = format!("object-{object}");
         place.wait(&object, "second");
@@ -213,7 +213,7 @@ fn b149_each_edit_is_there(stage: &Stage, case: &str) {
 }
 
 fn report_is_awaited(stage: &Stage, case: &str, seconds: u32) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let script = format!("{ARRIVED}exec sleep {seconds}\n");
     place
@@ -229,7 +229,7 @@ fn report_is_awaited(stage: &Stage, case: &str, seconds: u32) {
 }
 
 fn pack_is_on_its_way(stage: &Stage, case: &str, wire: &Wire) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     mirror.url = format!("http://127.0.0.1:{}/{}.git", wire.port(), place.name);
     place.start(&mirror);

@@ -8,7 +8,7 @@ use testkit::relay::{Fate, Relay};
 use testkit::wire::{Break, Way, Wire};
 use testkit::{SshServer, wait};
 
-use super::{Place, cases, stage, together};
+use super::{Tenant, cases, stage, together};
 use crate::plan::Plan;
 use crate::ssh;
 
@@ -31,7 +31,7 @@ fn case_25_a_host_that_falls_silent_in_any_phase_holds_a_branch_no_longer_than_i
 }
 
 /// The words of a branch that waits: since when, what for, and until when.
-fn check_told(place: &Place<'_>) {
+fn check_told(place: &Tenant<'_>) {
     let said = place.wait_branch([
         "False",
         "PushSessionFailed",
@@ -49,7 +49,7 @@ fn silent_once(stage: &Stage, case: &str, words: &'static str) {
         let plan = plan.clone();
         move |line| plan.of(line)
     });
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mirror = place.mirror_through(&relay);
     place.start(&mirror);
     let theirs = place.push_of_a_person("theirs.txt");
@@ -84,7 +84,7 @@ fn case_25_a_writer_gets_no_report(stage: &Stage, case: &str) {
 
 fn case_25_a_reader_gets_half_of_an_answer(stage: &Stage, case: &str) {
     let wire = Wire::whole(stage.git.address()).unwrap();
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     mirror.url = format!("http://127.0.0.1:{}/{}.git", wire.port(), place.name);
     place.start(&mirror);
@@ -108,7 +108,7 @@ fn case_25_a_reader_gets_half_of_an_answer(stage: &Stage, case: &str) {
 
 fn case_25_nothing_is_answered(stage: &Stage, case: &str) {
     let wire = Wire::whole(stage.git.address()).unwrap();
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     mirror.url = format!("http://127.0.0.1:{}/{}.git", wire.port(), place.name);
     place.start(&mirror);
@@ -124,7 +124,7 @@ fn case_25_nothing_is_answered(stage: &Stage, case: &str) {
 fn case_25_nothing_is_answered_over_ssh(stage: &Stage, case: &str) {
     let host = SshServer::serving(&stage.git).unwrap();
     let wire = Wire::whole(SocketAddr::from((Ipv4Addr::LOCALHOST, host.port()))).unwrap();
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     let through = |text: String| text.replace(&host.port().to_string(), &wire.port().to_string());
     let mut mirror = place.mirror();
     mirror.url = through(host.url(&place.name));

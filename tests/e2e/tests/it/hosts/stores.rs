@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use e2e::stage::Stage;
 use testkit::wait;
 
-use super::{Place, cases, stage, together};
+use super::{Tenant, cases, stage, together};
 
 #[test]
 fn case_31_a_store_that_is_lost_or_damaged_is_fetched_again_and_no_write_is_dropped() {
@@ -35,7 +35,7 @@ fn case_31_a_store_is_damaged(stage: &Stage, case: &str) {
 
 /// Spoils the store while a write waits, and makes another one then.
 fn waits_meanwhile(stage: &Stage, case: &str, spoil: impl FnOnce(&Path)) {
-    let place = Place::seeded(stage, case);
+    let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
     let before = place.tip("main");
@@ -55,7 +55,7 @@ fn waits_meanwhile(stage: &Stage, case: &str, spoil: impl FnOnce(&Path)) {
 
 /// With the journals: nothing on the disk remembers what waits.
 fn d33_the_whole_data_folder_is_lost(stage: &Stage) {
-    let place = Place::seeded(stage, "everything-is-lost");
+    let place = Tenant::seeded(stage, "everything-is-lost");
     place.start(&place.mirror());
     place.publish("settings", "first");
     place.wait_ready();
@@ -93,7 +93,7 @@ fn d33_the_whole_data_folder_is_lost(stage: &Stage) {
 }
 
 /// Returns the folder of the place's store.
-pub(super) fn store_of(place: &Place<'_>) -> PathBuf {
+pub(super) fn store_of(place: &Tenant<'_>) -> PathBuf {
     let path = "jsonpath={.metadata.uid}";
     let arguments = ["get", "gitbranch", "main", "-n", &place.name, "-o", path];
     let uid = place.stage.admin.run(&arguments).unwrap();

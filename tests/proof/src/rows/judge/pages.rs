@@ -73,7 +73,7 @@ pub(super) fn compare(
         wanted: Vec::new(),
     };
     for (index, (page, piece)) in left.iter().zip(&new.documents).enumerate() {
-        let places = FieldLines {
+        let places = Positions {
             is_first: index == 0,
             is_last: index + 1 == left.len(),
             old_count: old.documents.len(),
@@ -127,7 +127,7 @@ fn without_header(old: &Cut<'_>, after: &str) -> Result<String, String> {
 
 /// Where a document stands.
 #[derive(Clone, Copy)]
-struct FieldLines {
+struct Positions {
     is_first: bool,
     is_last: bool,
     old_count: usize,
@@ -168,11 +168,11 @@ fn same_but_end(a: &str, b: &str) -> bool {
         && a.len().abs_diff(b.len()) <= 2
 }
 
-fn same_separator(old: &Piece<'_>, new: &Piece<'_>, places: FieldLines) -> bool {
+fn same_separator(old: &Piece<'_>, new: &Piece<'_>, places: Positions) -> bool {
     old.separator == new.separator || (places.is_first && new.separator.is_empty())
 }
 
-fn kept(old: &Piece<'_>, at: usize, new: &Piece<'_>, places: FieldLines) -> Result<(), String> {
+fn kept(old: &Piece<'_>, at: usize, new: &Piece<'_>, places: Positions) -> Result<(), String> {
     let was_last = at + 1 == places.old_count;
     let same = if was_last == places.is_last {
         old.body == new.body
@@ -201,7 +201,7 @@ fn edited(
     old: &Piece<'_>,
     new: &Piece<'_>,
     change: Change<'_>,
-    places: FieldLines,
+    places: Positions,
 ) -> Result<(), String> {
     let Change { held, wanted, .. } = change;
     if !same_separator(old, new, places) {
@@ -312,7 +312,7 @@ fn in_its_place(
 }
 
 /// A new document is read alike by a reader of YAML 1.2, and stands behind one plain separator.
-fn written(piece: &Piece<'_>, wanted: &Value, places: FieldLines) -> Result<(), String> {
+fn written(piece: &Piece<'_>, wanted: &Value, places: Positions) -> Result<(), String> {
     let separator = piece.separator.trim_end();
     if separator != if places.is_first { "" } else { "---" } {
         return Err(format!("it stands behind {separator:?}"));
