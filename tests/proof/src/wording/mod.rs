@@ -26,13 +26,13 @@ pub use generate::{PIECES, source};
 pub struct Commit {
     author: Author,
     deliveries: Vec<Delivery>,
-    told: OracleAnswer,
+    told: CommitContext,
 }
 
 /// The commit as Go is told of it.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct OracleAnswer {
+struct CommitContext {
     author: String,
     git_target: String,
     count: usize,
@@ -103,7 +103,7 @@ pub fn commit(rng: &mut Rng) -> Commit {
             impersonated_by: None,
         })
     };
-    let mut told = OracleAnswer {
+    let mut told = CommitContext {
         author: username.to_owned(),
         git_target: "shop".to_owned(),
         count: 1 + rng.below(4),

@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use testkit::Tool;
 
-use super::{Commit, OracleAnswer};
+use super::{Commit, CommitContext};
 use crate::oracle::Program;
 
 /// A running oracle.
@@ -14,7 +14,7 @@ pub struct Oracle(Program);
 #[derive(Serialize)]
 struct Question<'a> {
     source: &'a str,
-    live: &'a OracleAnswer,
+    live: &'a CommitContext,
 }
 
 #[derive(Deserialize)]

@@ -28,7 +28,7 @@ pub(super) fn normalize(capture: &mut Value) {
         match key {
             "resourceVersion" => versions.extend(text.parse::<u64>()),
             "name" if text.starts_with("job-") && !generated.contains(value) => {
-                generated.push(value.clone())
+                generated.push(value.clone());
             }
             _ => {}
         }

@@ -22,10 +22,10 @@ struct Summary {
 }
 
 fn told(files: &FilesInMemory, explanation: &Explanation) -> Summary {
-    let word = |told: &super::Summary| match told {
-        super::Summary::Absent => "nothing".to_owned(),
-        super::Summary::Value(value) => value.to_string(),
-        super::Summary::Withheld => "(withheld)".to_owned(),
+    let word = |told: &super::ShownValue| match told {
+        super::ShownValue::Absent => "nothing".to_owned(),
+        super::ShownValue::Value(value) => value.to_string(),
+        super::ShownValue::Withheld => "(withheld)".to_owned(),
     };
     let difference = |one: &Difference| {
         format!(
