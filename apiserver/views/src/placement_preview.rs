@@ -85,6 +85,13 @@ impl PlacementPreviews {
         Self { definition, views }
     }
 
+    /// Returns a preview, which counts as created when it is read.
+    fn view(&self, target: &TargetKey, name: String, body: &Body) -> Object {
+        let mut object = names::view(KIND, target, name, body);
+        object.created = Some((self.views.now)());
+        object
+    }
+
     /// Returns the sorted targets that can have previews in that namespace with that name.
     fn targets(&self, namespace: Option<&str>, name: Option<&str>) -> Vec<TargetKey> {
         let mut targets = self.views.planner.targets();
@@ -156,7 +163,7 @@ impl PlacementPreviews {
             let first = within.map_or(0, |(_, last)| rows.partition_point(|row| row.0 <= *last));
             for (name, planned) in &rows[first..] {
                 let body = body(&target, planned, listing.commit.as_ref(), Content::Hidden);
-                let object = names::view(KIND, &target, name.clone(), &body);
+                let object = self.view(&target, name.clone(), &body);
                 if !(query.selects)(&object) {
                     continue;
                 }
@@ -196,7 +203,7 @@ impl PlacementPreviews {
                 };
                 let body = |content| body(&target, planned, plan.commit.as_ref(), content);
                 let name = key.name.clone();
-                let mut object = names::view(KIND, &target, name, &body(Content::Hidden));
+                let mut object = self.view(&target, name, &body(Content::Hidden));
                 let requires = access::to_content(planner.as_ref(), &target, Some(&planned.id));
                 names::restrict(&mut object, requires, &body(Content::Shown));
                 return Ok(Some(object));
@@ -221,6 +228,10 @@ impl Resource for PlacementPreviews {
 
     fn list<'a>(&'a self, query: ListQuery<'a>) -> Answer<'a, Page> {
         Box::pin(self.page(query))
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.views.warnings()
     }
 
     fn cells(&self, object: &Object, _: Timestamp) -> Vec<Value> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use aggregation::{ObjectKey, Revisions, SnapshotPublisher, SnapshotReader};
@@ -23,6 +24,9 @@ const READERS: usize = 256;
 const PAUSE: Duration = Duration::from_millis(100);
 /// How often what previews have kept is checked for expiry.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
+/// The warning for readers of a process that does not lead yet.
+const STANDBY: &str =
+    "the operator waits for the leader election Lease, so its views are empty; try again shortly";
 
 /// What requests are served from.
 #[derive(Clone)]
@@ -33,14 +37,25 @@ pub struct Views {
     pub(crate) queue: Arc<Queue>,
     pub(crate) listings: Arc<Listings>,
     revisions: Arc<Revisions>,
-    now: fn() -> Timestamp,
+    pub(crate) now: fn() -> Timestamp,
     readers: mpsc::Sender<oneshot::Sender<()>>,
     /// Has one receiver for each watch that waits for a change.
     watches: tokio::sync::watch::Sender<()>,
     watch_began: Arc<tokio::sync::Notify>,
+    is_standby: Arc<AtomicBool>,
 }
 
 impl Views {
+    /// Sets whether this process waits for the Lease. While it does, reads carry a warning.
+    pub fn set_standby(&self, is_standby: bool) {
+        self.is_standby.store(is_standby, Ordering::Relaxed);
+    }
+
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let is_standby = self.is_standby.load(Ordering::Relaxed);
+        Vec::from_iter(is_standby.then(|| STANDBY.to_owned()))
+    }
+
     /// Waits until the views show what is on the board now. Once the projector has ended they stay as they are.
     pub(crate) async fn refresh(&self) {
         let (reader, projected) = oneshot::channel();
@@ -113,6 +128,7 @@ impl Projector {
             readers: sender,
             watches: tokio::sync::watch::Sender::new(()),
             watch_began: Arc::default(),
+            is_standby: Arc::default(),
         };
         let projector = Self {
             directory,

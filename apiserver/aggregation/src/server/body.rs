@@ -46,6 +46,12 @@ pub(super) fn whole(mut response: Response<Bytes>) -> Response<Body> {
     response.map(|bytes| Full::new(bytes).boxed_unsync())
 }
 
+/// Drops the body of an answer to HEAD. Hyper does that for HTTP/1 only.
+pub(super) fn headers_only(mut response: Response<Body>) -> Response<Body> {
+    response.extensions_mut().remove::<Large>();
+    response.map(|_| Full::new(Bytes::new()).boxed_unsync())
+}
+
 /// Sends the events of a watch, which keeps its place until the body is dropped.
 pub(super) fn stream(watch: Watch, place: OwnedSemaphorePermit) -> Response<Body> {
     let frames = watch.into_lines().map(move |line| {

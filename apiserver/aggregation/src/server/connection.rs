@@ -142,7 +142,11 @@ async fn serve(server: Arc<ApiServer>, stream: TlsStream<TcpStream>, stop: Cance
         let (server, chain, stop) = (server.clone(), chain.clone(), service_stop.clone());
         let under_way = service_activity.clone().begin();
         async move {
-            let response = server.handle(&chain, request, &stop).await;
+            let is_head = request.method() == http::Method::HEAD;
+            let mut response = server.handle(&chain, request, &stop).await;
+            if is_head {
+                response = body::headers_only(response);
+            }
             // The request is under way until its body has been sent, which for a watch is long.
             Ok::<_, Infallible>(response.map(|body| {
                 body.map_err(move |never| {

@@ -20,11 +20,12 @@ use jiff::Timestamp;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use views::Projector;
+use views::{Projector, Views};
 
 use super::api_availability::{self, AvailabilityMetrics};
 use crate::build_info;
 use crate::flags::api::Registration;
+use crate::leader_election::Leadership;
 use crate::servers::{self, Check, Readiness};
 use crate::settings::{ApiSettings, IdentitySettings};
 
@@ -59,6 +60,7 @@ impl ExtensionApi {
         client: kube::Client,
         directory: DirectoryReader,
         mirrors: fleet::Mirrors,
+        leadership: Option<Leadership>,
         readiness: &Readiness,
     ) -> anyhow::Result<Self> {
         let mut api = Self {
@@ -78,7 +80,7 @@ impl ExtensionApi {
         };
         let certificate = Arc::new(ServingCertificate::new());
         let issued = api.keep_certificate(client.clone(), &service, Arc::clone(&certificate));
-        let server = api.server(client.clone(), directory, mirrors, certificate);
+        let server = api.server(client.clone(), directory, mirrors, leadership, certificate);
         let (listener, stop) = (bound.into_listener(), api.stop.clone());
         let serving = Arc::clone(&server);
         api.tasks
@@ -116,11 +118,17 @@ impl ExtensionApi {
         client: kube::Client,
         directory: DirectoryReader,
         mirrors: fleet::Mirrors,
+        leadership: Option<Leadership>,
         certificate: Arc<ServingCertificate>,
     ) -> Arc<ApiServer> {
         let planner = Arc::new(preview::Previewer::new(mirrors));
         let (projector, views) = Projector::new(directory, planner, Timestamp::now);
         self.spawn_until_stop(|stop| projector.run(stop));
+        if let Some(leadership) = leadership {
+            views.set_standby(true);
+            let views = views.clone();
+            self.spawn_until_stop(|stop| end_standby(views, leadership, stop));
+        }
         let trust = TrustPublisher::new();
         let access = KubeAccess::new(client.clone());
         let server = ApiServer::new(Parts {
@@ -254,6 +262,13 @@ impl ExtensionApi {
             Ok(())
         });
     }
+}
+
+/// Takes the standby warning off the views once this process holds the Lease.
+async fn end_standby(views: Views, leadership: Leadership, stop: CancellationToken) {
+    stop.run_until_cancelled(leadership.acquired()).await;
+    views.set_standby(false);
+    stop.cancelled().await;
 }
 
 /// Hands each new certificate to the listener.

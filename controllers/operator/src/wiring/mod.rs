@@ -65,6 +65,7 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         client.clone(),
         directory_reader,
         mirrors,
+        election.leadership.clone(),
         &readiness,
     )
     .await?;
