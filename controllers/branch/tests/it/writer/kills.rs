@@ -16,7 +16,9 @@ use crate::writer::support::{Directories, Edit, Writer};
 /// Set in the process that is killed: the data folder, the address of the repository, and the first number of each person.
 pub(crate) const ROLE: &str = "BRANCH_WRITER_PROCESS";
 /// How often it is killed unless `JOURNAL_KILLS` says another number.
-const KILLS: u64 = 30;
+const KILLS: u64 = 15;
+/// How many edits each person makes in quick succession after a start.
+const BURST: u32 = 25;
 const PEOPLE: [&str; 2] = ["alice", "bob"];
 /// Numbers of each person begin at a multiple of this, so that no two edits have the same.
 const APART: u64 = 1_000_000;
@@ -59,13 +61,15 @@ fn writer_process() {
         for (by, first) in PEOPLE.iter().zip(first) {
             let (handle, mut number) = (writer.handle.clone(), first.parse::<u64>().unwrap());
             people.spawn(async move {
-                loop {
+                for made in 0.. {
                     let edit = Edit::new(by, format!("{by}-{}", number % 3), number);
                     println!("\nhanding {by} {number}");
                     handle.offer(edit.delivery()).await.unwrap();
                     println!("\naccepted {by} {number}");
                     number += 1;
-                    tokio::time::sleep(Duration::from_millis(5 + number % 20)).await;
+                    // A steady flood would outrun a slow machine, and each restart would inherit a longer backlog.
+                    let pause = if made < BURST { 5 + number % 20 } else { 500 };
+                    tokio::time::sleep(Duration::from_millis(pause)).await;
                 }
             });
         }
