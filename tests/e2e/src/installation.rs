@@ -58,8 +58,13 @@ pub(crate) fn install(admin: &Kubectl, chart: &RenderedChart) -> Result<()> {
             Some("Deployment" | "PodDisruptionBudget")
         )
     };
-    let items: Vec<&Value> = chart.manifests.iter().filter(runs_elsewhere).collect();
-    admin.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string())?;
+    let objects: Vec<Value> = chart
+        .manifests
+        .iter()
+        .filter(runs_elsewhere)
+        .cloned()
+        .collect();
+    admin.apply_all(&objects)?;
     Ok(())
 }
 

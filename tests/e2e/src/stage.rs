@@ -171,8 +171,7 @@ impl<C: Cluster> Stage<C> {
 
     /// Applies the objects of a mirror.
     pub fn start_mirror(&self, mirror: &Mirror) -> Result<()> {
-        let list = json!({"apiVersion": "v1", "kind": "List", "items": mirror.objects()});
-        self.admin.apply(&list.to_string()).map(drop)
+        self.admin.apply_all(&mirror.objects()).map(drop)
     }
 
     /// Returns the mirror of a setting.

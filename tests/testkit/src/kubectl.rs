@@ -114,6 +114,16 @@ impl Kubectl {
         self.run_with_input(&["apply", "-f", "-"], manifests)
     }
 
+    /// Applies the objects that set a test up. Validating a `List` would make the API server build, and kubectl
+    /// parse, the whole OpenAPI v2 document, which times out on a busy machine.
+    pub fn apply_all(&self, objects: &[Value]) -> Result<String> {
+        let stream: Vec<String> = objects.iter().map(Value::to_string).collect();
+        self.run_with_input(
+            &["apply", "--validate=false", "-f", "-"],
+            &stream.join("\n"),
+        )
+    }
+
     /// Sends a GET request for a path of the API and returns the body.
     pub fn get_raw(&self, path: &str) -> Result<String> {
         self.run(&["get", "--raw", path])

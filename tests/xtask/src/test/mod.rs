@@ -23,9 +23,10 @@ use crate::build::{self, cargo_succeeds, succeeds};
 
 /// The packages whose tests run the whole product and therefore mostly wait.
 const END_TO_END: [&str; 2] = ["e2e", "tasks"];
-/// How many tests of one binary run at the same time. More than there are cores, because most of them wait.
-const END_TO_END_THREADS: usize = 6;
-const OTHER_THREADS: usize = 4;
+/// How many tests of one binary run at the same time. More than there are cores, because most of them wait, but few
+/// enough that the API servers of two cores still answer in time.
+const END_TO_END_THREADS: usize = 4;
+const OTHER_THREADS: usize = 3;
 /// How long one test of the default run may take before it fails.
 const TIME_LIMIT: Duration = Duration::from_mins(15);
 

@@ -117,7 +117,6 @@ impl Writer {
         clone.commit("What people wrote").unwrap();
         clone.push().unwrap();
         let unpublished = self.runtime.block_on(self.write(twins, title));
-        assert_eq!(unpublished, 0, "from {}", twins[0].title);
         clone.pull().unwrap();
         let brought = BOOTSTRAP.map(|name| format!("{FOLDER}/{name}"));
         let after = before.iter().enumerate().map(|(at, before)| {
@@ -125,7 +124,12 @@ impl Writer {
             tree.retain(|path, _| !brought.contains(path) || before.contains_key(path));
             tree
         });
-        let after = after.collect();
+        let after: Vec<Tree> = after.collect();
+        // Only a delete may still be pending: it waits while its folder is refused, and such a folder is unchanged.
+        let unchanged = (0..twins.len()).filter(|at| before[*at] == after[*at]);
+        let intents = unchanged.flat_map(|at| &twins[at].case.intents);
+        let deletes = intents.filter(|intent| matches!(intent, Intent::Remove { .. }));
+        assert!(unpublished <= deletes.count(), "from {}", twins[0].title);
         for place in [clone.path(), repository.path()] {
             std::fs::remove_dir_all(place).unwrap();
         }

@@ -90,7 +90,12 @@ fn d27_the_record_is_what_the_api_server_answers() {
         };
         // What lacks something required, or holds what its other parts exclude, is no object that can exist.
         let possible = |exchange: &&Exchange| {
-            is_complete(&exchange.returned) && keeps(&exchange.sent, &exchange.returned)
+            // Endpoints without addresses and without a field manager count as generated, and are never planned.
+            let is_left_out =
+                kind.kind == "Endpoints" && exchange.returned.get("subsets").is_none();
+            !is_left_out
+                && is_complete(&exchange.returned)
+                && keeps(&exchange.sent, &exchange.returned)
         };
         for exchange in exchanges.iter().filter(possible) {
             let text = serde_json::to_string(&exchange.sent).unwrap();
