@@ -34,7 +34,7 @@ pub trait Journal: Send + 'static {
     /// Appends the entries in order. With [`Durability::Synced`] they outlive a crash of the machine once it returns.
     ///
     /// # Errors
-    /// Fails when they may not last. Nothing can be appended until [`repair`](Self::mend) has worked.
+    /// Fails when they may not last. Nothing can be appended until [`repair`](Self::repair) has worked.
     fn append(
         &mut self,
         entries: &[Entry<'_>],
@@ -42,7 +42,7 @@ pub trait Journal: Send + 'static {
     ) -> Result<Appended, JournalError>;
 
     /// Keeps in mind the pushes and settlements among entries that could not be appended, until
-    /// [`repair`](Self::mend) works. What is settled goes at once where that takes no room: a later writer must not
+    /// [`repair`](Self::repair) works. What is settled goes at once where that takes no room: a later writer must not
     /// publish it again, over newer changes that were never written down.
     fn note_unwritten(&mut self, entries: &[Entry<'_>]);
 
