@@ -96,6 +96,9 @@ pub struct GitTargetSpec {
     /// false, the target can mirror only one source namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub serialize_namespace: Option<bool>,
+    /// What may be written in a kustomize folder beyond documents and entries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kustomize: Option<Kustomize>,
     /// Which deletions reach Git.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prune: Option<Prune>,
@@ -115,6 +118,42 @@ pub struct GitTargetSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]
     pub suspend: Option<bool>,
+}
+
+/// What may be written in a kustomize folder beyond documents and entries.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Kustomize {
+    /// ReadOnly refuses a value that a patch supplies. Edit changes it in the patch. Author also writes patches that override a base.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = "ReadOnly"))]
+    pub patches: Option<PatchMode>,
+    /// Edit writes a file even if several builds outside the folder change with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = "Refuse"))]
+    pub shared_files: Option<SharedFiles>,
+}
+
+words! {
+    /// How far live changes may go into patches.
+    pub enum PatchMode {
+        /// Patches are never written.
+        ReadOnly = "ReadOnly",
+        /// Existing patches are edited.
+        Edit = "Edit",
+        /// Patches are also created and removed.
+        Author = "Author",
+    }
+}
+
+words! {
+    /// What happens to an edit of a file that several builds read.
+    pub enum SharedFiles {
+        /// It is refused.
+        Refuse = "Refuse",
+        /// It is written.
+        Edit = "Edit",
+    }
 }
 
 fn path_rules() -> [Rule; 4] {

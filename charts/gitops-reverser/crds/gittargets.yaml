@@ -358,6 +358,25 @@ spec:
                 x-kubernetes-validations:
                 - message: 'kubeProviderRef is immutable: delete this object and create a new one'
                   rule: self == oldSelf
+              kustomize:
+                description: What may be written in a kustomize folder beyond documents and entries.
+                properties:
+                  patches:
+                    default: ReadOnly
+                    description: 'ReadOnly refuses a value that a patch supplies. Edit changes it in the patch. Author also writes patches that override a base. Default: "ReadOnly".'
+                    enum:
+                    - ReadOnly
+                    - Edit
+                    - Author
+                    type: string
+                  sharedFiles:
+                    default: Refuse
+                    description: 'Edit writes a file even if several builds outside the folder change with it. Default: "Refuse".'
+                    enum:
+                    - Refuse
+                    - Edit
+                    type: string
+                type: object
               onRefusal:
                 default: Ignore
                 description: 'What to do after an edit is refused. Reapply asks the applier to restore the state in Git; it needs an applier claim, which is not implemented yet. Default: "Ignore".'

@@ -104,6 +104,9 @@ pub struct TargetConfig {
     pub source_namespaces: BTreeSet<Option<Namespace>>,
     /// Where new documents go.
     pub placement: manifests::Placement,
+    /// What may be written in a kustomize folder beyond documents and entries.
+    #[serde(default)]
+    pub kustomize: manifests::kustomize::WriteOptions,
     /// How its commits are worded.
     #[serde(default)]
     pub wording: MessageTemplates,

@@ -47,6 +47,12 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
         builds: builds(disk.tree(), &whole)?,
         diagnostics: [
             diagnostics(whole.facts()),
+            whole
+                .stray_files()
+                .map(|path| {
+                    format!("{path} is no manifest and no kustomization reads it; it is left alone")
+                })
+                .collect(),
             sops_config_notes(disk.tree().files, &folders),
         ]
         .concat(),
@@ -252,6 +258,9 @@ fn suggestion(folder: &FolderReport) -> serde_json::Value {
             "path": path,
         },
     });
+    if !folder.layout.render_roots.is_empty() {
+        target["spec"]["kustomize"] = json!({"patches": "Author"});
+    }
     if folder.omits_namespace {
         target["spec"]["serializeNamespace"] = false.into();
     }

@@ -131,6 +131,17 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
         manifests::FolderVerdict::Refused(_) => manifests::plan::FolderFacts::default(),
     };
     let mut diagnostics = diagnostics(&facts);
+    if !outcome.shared_builds.is_empty() {
+        let builds: Vec<&str> = outcome
+            .shared_builds
+            .iter()
+            .map(model::FolderPath::as_str)
+            .collect();
+        diagnostics.push(format!(
+            "these builds outside the folder change too: {}",
+            builds.join(", ")
+        ));
+    }
     if question.without_managers > 0 {
         diagnostics.push(format!(
             "{} object(s) came without managedFields, so a chosen port or address is taken for an allocated one, and \

@@ -239,6 +239,7 @@ fn policy(arguments: &Plan, target: Option<&GitTarget>, types: &Types) -> Result
     if let Some(target) = target {
         policy.placement = git_target::placement(target, types.sensitivity()).map_err(failed)?;
         policy.prune = git_target::prune(target);
+        policy.kustomize = git_target::kustomize(target);
         policy.serialize_namespace = target.spec.serialize_namespace;
         if let Some(namespace) = &target.metadata.namespace {
             let namespace = Namespace::new(namespace)

@@ -80,8 +80,17 @@ impl Layout {
             list_offset,
             quote,
             blocks: true,
-            json: matches!(&root.kind, Kind::Mapping { flow: true, entries } if super::flow::is_json(entries)),
+            json: is_json(root),
         }
+    }
+}
+
+/// Whether a document is a JSON object, or a JSON array that starts with one.
+fn is_json(root: &Node) -> bool {
+    match &root.kind {
+        Kind::Mapping { flow, entries } => *flow && super::flow::is_json(entries),
+        Kind::Sequence { flow, items } => *flow && items.first().is_some_and(is_json),
+        Kind::Scalar { .. } | Kind::Alias { .. } => false,
     }
 }
 

@@ -187,6 +187,9 @@ GitTarget:
   - {path: "spec.kubeProviderRef", type: "Object", required: true, list: field table}
   - {path: "spec.kubeProviderRef.name", type: "string", required: true, list: references}
   - {path: "spec.kubeProviderRef.namespace", type: "string", list: references}
+  - {path: "spec.kustomize", type: "Object", list: field table}
+  - {path: "spec.kustomize.patches", type: "string", enum: ["ReadOnly", "Edit", "Author"], default: "ReadOnly", list: field table}
+  - {path: "spec.kustomize.sharedFiles", type: "string", enum: ["Refuse", "Edit"], default: "Refuse", list: field table}
   - {path: "spec.onRefusal", type: "string", enum: ["Ignore", "Reapply"], default: "Ignore", list: field table}
   - {path: "spec.parentBranch", type: "string", list: refused by name}
   - {path: "spec.path", type: "string", required: true, list: field table}

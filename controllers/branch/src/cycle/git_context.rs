@@ -377,6 +377,7 @@ pub fn policy_of(
         .source_namespaces
         .clone_from(&target.source_namespaces);
     policy.placement = target.placement.clone();
+    policy.kustomize = target.kustomize;
     policy.bootstrap = true;
     policy
 }

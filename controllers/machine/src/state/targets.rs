@@ -295,6 +295,7 @@ mod tests {
             serialize_namespace: None,
             source_namespaces: BTreeSet::new(),
             placement: manifests::Placement::default(),
+            kustomize: manifests::kustomize::WriteOptions::default(),
             wording: crate::commit_message::MessageTemplates::default(),
             encryption: encryption.map(str::to_owned),
             suspended: false,

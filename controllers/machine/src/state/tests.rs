@@ -58,6 +58,7 @@ fn config(name: &str) -> BranchMessage {
         serialize_namespace: None,
         source_namespaces: BTreeSet::new(),
         placement: manifests::Placement::default(),
+        kustomize: manifests::kustomize::WriteOptions::default(),
         wording: crate::commit_message::MessageTemplates::default(),
         encryption: None,
         suspended: false,

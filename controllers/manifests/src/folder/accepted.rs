@@ -19,10 +19,11 @@ impl<'a> AcceptedFolder<'a> {
 
     /// Returns the document of an object, where it has one in the folder.
     pub fn find(&self, id: &ResourceId) -> Option<&'a Document> {
-        if let Some(claimants) = self.0.claims.get(&Claim::Object(id.clone())) {
+        let made = self.0.builds.made(id);
+        if made.is_empty() {
+            let claimants = self.0.claims.get(&Claim::Object(id.clone()))?;
             return claimants.first().map(|place| self.0.at(place));
         }
-        let made = self.0.builds.made(id);
         made.iter()
             .find_map(|made| self.0.document(&self.0.place(made)?))
     }
@@ -65,6 +66,44 @@ impl<'a> AcceptedFolder<'a> {
                     object.namespace().is_none(),
                 ))
             })
+    }
+
+    /// Returns two documents of an object that no build makes and that several unlisted files have.
+    pub(crate) fn duplicate(&self, id: &ResourceId) -> Option<(&'a Document, &'a Document)> {
+        if self.0.disputed.is_empty() || !self.made(id).is_empty() {
+            return None;
+        }
+        let claimants = self.0.claims.get(&Claim::Object(id.clone()))?;
+        let mut documents = claimants.all().map(|place| self.0.at(place));
+        documents.next().zip(documents.next())
+    }
+
+    /// Returns the nested builds that cannot be rendered.
+    pub(crate) fn closed_builds(&self) -> &'a [FolderPath] {
+        self.0.builds.closed()
+    }
+
+    /// Finds a document with the kind and name of an object among those that only such builds read.
+    pub(crate) fn in_closed_build(&self, id: &ResourceId) -> Option<&'a Document> {
+        let graph = self.graph();
+        let folders = self
+            .closed_builds()
+            .iter()
+            .flat_map(|root| graph.reached_from(root));
+        let files = folders
+            .filter_map(|folder| graph.get(folder))
+            .flat_map(|reader| reader.files());
+        let mut documents = files.filter_map(|path| self.documents_of(path)).flatten();
+        documents.find(|document| {
+            let known = self
+                .0
+                .joining
+                .catalog
+                .find(document.group(), document.kind());
+            document.join == Join::NoObject
+                && **document.name() == *id.name.as_str()
+                && known.is_some_and(|known| known.type_id == id.type_id)
+        })
     }
 
     /// Whether a file holds an object with `generateName`.

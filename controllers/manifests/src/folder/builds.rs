@@ -17,6 +17,8 @@ pub(crate) struct Builds {
     graph: Graph,
     builds: BTreeMap<FolderPath, Build>,
     issues: Vec<Refusal>,
+    /// Nested builds that cannot be rendered and that the folder's own kustomization does not read.
+    closed: Vec<FolderPath>,
     parts: BTreeMap<RepoPath, Part>,
     made: HashMap<ResourceId, Vec<Made>>,
     /// Objects whose namespace is missing or a placeholder, by name.
@@ -63,9 +65,19 @@ impl Builds {
         }
         let starts = starts.iter().cloned();
         self.graph = kustomize::graph_of(tree, starts, &mut self.cache)?;
-        let issues = self.graph.issues(folder);
-        let mut issues: Vec<Refusal> = issues.iter().map(kustomize::Issue::refusal).collect();
         let roots: Vec<FolderPath> = self.graph.roots(folder).into_iter().cloned().collect();
+        // With a kustomization at its top, the folder depends only on what that one reads.
+        let has_top = roots.contains(folder);
+        let needed = roots.iter().filter(|root| !has_top || *root == folder);
+        let needed: BTreeSet<&FolderPath> = needed
+            .flat_map(|root| self.graph.reached_from(root))
+            .collect();
+        let counts = |at: &FolderPath| {
+            needed.contains(at) || !(has_top || self.graph.is_component(at)) || roots.is_empty()
+        };
+        let issues = self.graph.issues_of(folder, counts);
+        self.closed.clear();
+        let mut issues: Vec<Refusal> = issues.iter().map(kustomize::Issue::refusal).collect();
         let mut before = std::mem::take(&mut self.builds);
         let mut changed = before.keys().ne(&roots);
         for root in roots {
@@ -83,6 +95,7 @@ impl Builds {
                     };
                     self.builds.insert(root, build);
                 }
+                Err(BuildError::Refused(_)) if has_top && root != *folder => self.closed.push(root),
                 Err(BuildError::Refused(found)) => {
                     issues.extend(found.iter().map(kustomize::Issue::refusal));
                 }
@@ -150,6 +163,11 @@ impl Builds {
     pub(crate) fn blames(&self, path: &RepoPath) -> bool {
         let mut places = self.issues.iter().filter_map(|issue| issue.at.as_ref());
         places.any(|at| at.path == *path)
+    }
+
+    /// Returns the nested builds that cannot be rendered.
+    pub(crate) fn closed(&self) -> &[FolderPath] {
+        &self.closed
     }
 
     /// Returns who reads what.
@@ -223,10 +241,7 @@ fn parts(graph: &Graph) -> BTreeMap<RepoPath, Part> {
         .filter_map(|folder| graph.get(folder))
         .collect();
     for reader in &readers {
-        let patches = reader.patches.iter().map(|patch| &patch.path);
-        let inputs = reader.generators.iter();
-        let inputs = inputs.flat_map(|generator| generator.envs.iter().chain(&generator.files));
-        for path in patches.chain(&reader.unread).chain(inputs) {
+        for path in reader.possible_files() {
             parts.insert(path.clone(), Part::Input);
         }
     }

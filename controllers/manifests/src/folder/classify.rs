@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use model::{Actor, Directory, FileEntry, IssueKind, Node, Refusal, Unusable};
+use model::{Actor, Directory, FileEntry, IssueKind, Node, Refusal, RepoPath, Unusable};
 
 use super::document::Claim;
 use super::index::{AcceptedFolder, Claimants, DocumentLocation, Folder, LARGEST_FOLDER};
 use super::issue::{folder_issue, sort, unusable, with_field};
 use super::role::{Part, is_yaml};
+use crate::kustomize::register::governing;
 
 impl Folder {
     /// Judges the folder.
@@ -25,7 +26,7 @@ impl Folder {
             let is_values = file.may_be_values && self.values_files.contains_key(path);
             // What a kustomization lists it needs, so what kustomize says of it counts: nobody can hide such a file.
             let is_told = file.part == Part::Built && self.builds.blames(path);
-            if !is_values && file.part != Part::Input && !is_told {
+            if !is_values && file.part != Part::Input && !is_told && !self.is_stray(path) {
                 issues.extend_from_slice(&file.issues);
             }
         }
@@ -38,6 +39,31 @@ impl Folder {
         }
         sort(&mut issues);
         Err(issues)
+    }
+
+    /// Returns the YAML files under a kustomization that are no manifests and that no build reads. They are never
+    /// applied, so they are left alone.
+    pub fn stray_files(&self) -> impl Iterator<Item = &RepoPath> {
+        self.faulty.iter().filter(|path| self.is_stray(path))
+    }
+
+    fn is_stray(&self, path: &RepoPath) -> bool {
+        let file = &self.scanned[path];
+        let is_unreadable = |issue: &Refusal| {
+            matches!(
+                issue.issue,
+                Some(IssueKind::NonKrmYaml | IssueKind::InvalidYaml)
+            )
+        };
+        file.part == Part::Alone
+            && file.documents.is_empty()
+            && file.issues.iter().all(is_unreadable)
+            && self.is_governed(path)
+    }
+
+    /// Whether a kustomization of the folder is beside a file or above it.
+    fn is_governed(&self, path: &RepoPath) -> bool {
+        governing(self.builds.graph(), path, &self.path).is_some()
     }
 
     /// Reports YAML that no path can name: its documents are not seen, so their objects would be written a second
@@ -105,6 +131,13 @@ impl Folder {
     /// Reports each document whose identity an earlier one claims (IX-3).
     fn duplicates(&self, issues: &mut Vec<Refusal>) {
         for claim in &self.disputed {
+            // Unlisted files under a kustomization are not applied, so only their object is refused.
+            if self.claims[claim]
+                .all()
+                .all(|place| self.is_governed(&place.0))
+            {
+                continue;
+            }
             let mut documents = self.claims[claim].all().map(|place| self.at(place));
             let Some(first) = documents.next() else {
                 continue;
@@ -133,7 +166,9 @@ impl Folder {
     fn clashes(&self, issues: &mut Vec<Refusal>) {
         for (id, made) in self.builds.objects() {
             let alone = self.claims.get(&Claim::Object(id.clone()));
-            let alone = alone.and_then(Claimants::first);
+            // An unlisted file under a kustomization yields to the build.
+            let mut alone = alone.into_iter().flat_map(Claimants::all);
+            let alone = alone.find(|place| !self.is_governed(&place.0));
             let places: BTreeSet<DocumentLocation> =
                 made.iter().filter_map(|made| self.place(made)).collect();
             let mut places: Vec<&DocumentLocation> = places.iter().chain(alone).collect();

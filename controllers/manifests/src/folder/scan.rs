@@ -153,7 +153,7 @@ impl Scan<'_> {
     /// Looks for objects in a kustomization; what else is wrong with it, its build tells.
     fn kustomization(&mut self, read: Read<'_>) {
         let is_kustomization = |document: &Document| {
-            document.kind() == "Kustomization"
+            matches!(document.kind(), "Kustomization" | "Component")
                 && document.api_version.starts_with("kustomize.config.k8s.io/")
         };
         self.objects(read, "the kustomization", is_kustomization);

@@ -199,11 +199,7 @@ fn a4_2_a_kustomization_is_refused_by_what_it_holds_and_accepted_without() {
     let hashed = "configMapGenerator:\n- name: a\n  literals: [b=c]\n";
     let plain = format!("generatorOptions: {{disableNameSuffixHash: true}}\n{hashed}");
     for (text, feature, actor) in [
-        (
-            "resources: []\ncomponents: [../c]\n",
-            "components",
-            Actor::Nobody,
-        ),
+        ("resources: []\nvars: [{name: X}]\n", "vars", Actor::Nobody),
         ("resources: [gone.yaml]\n", "render-failed", Actor::Author),
         (hashed, "configMapGenerator", Actor::Author),
     ] {
@@ -455,14 +451,13 @@ fn sc_5_sc_6_what_the_rules_hide_is_not_there_and_some_names_cannot_be_hidden() 
     assert_eq!(issues(&hidden), Vec::<String>::new());
     let mut shown = hidden.to_vec();
     shown.push(("live/kustomization.yaml", regular("vars: [{name: a}]\n")));
-    shown.push(("live/sub/values.yaml", regular("replicas: 1\n")));
     assert_eq!(
         issues(&shown),
-        [
-            "unsupported-kustomize live/kustomization.yaml:1",
-            "non-krm-yaml live/sub/values.yaml:1"
-        ]
+        ["unsupported-kustomize live/kustomization.yaml:1"]
     );
+    let mut shown = hidden.to_vec();
+    shown.push(("live/sub/values.yaml", regular("replicas: 1\n")));
+    assert_eq!(issues(&shown), ["non-krm-yaml live/sub/values.yaml:1"]);
 }
 
 #[test]

@@ -13,12 +13,14 @@ use super::load::Loader;
 use super::node::{Content, Node, Site, Supplier};
 use super::object::{Id, Object, Origin};
 use super::parse::{FILE_NAMES, Kustomization};
-use super::patches::patch;
+use super::patches::{apply_operations, patch};
 use super::read::Purpose;
 use super::{annotations, images, namespace, references, referrers, replicas};
 
 /// Deeper nesting of bases is refused.
 const MAX_DEPTH: usize = 100;
+/// A component is built anew at each use, so nested ones could multiply without end.
+const MAX_COMPONENT_USES: usize = 10_000;
 
 /// Builds a folder from what a survey found.
 pub(crate) struct Builder<'b, 'a> {
@@ -30,6 +32,8 @@ pub(crate) struct Builder<'b, 'a> {
     built: HashMap<FolderPath, Vec<Object>>,
     /// Where a null is written as nothing and read as an empty text.
     empties: HashSet<Site>,
+    /// How often a component was applied.
+    applied: usize,
 }
 
 impl<'b, 'a> Builder<'b, 'a> {
@@ -52,13 +56,14 @@ impl<'b, 'a> Builder<'b, 'a> {
             uses,
             built: HashMap::new(),
             empties: HashSet::new(),
+            applied: 0,
         }
     }
 
     /// Builds the root.
     pub(crate) fn build(mut self) -> Result<Vec<Object>, BuildError> {
         let root = self.root;
-        let mut objects = self.folder(root, 0)?;
+        let mut objects = self.folder(root, 0, Vec::new())?;
         self.each(&mut objects, referrers::check)?;
         if let Err(unclear) = references::follow(&mut objects) {
             let object = &objects[unclear.object];
@@ -74,7 +79,13 @@ impl<'b, 'a> Builder<'b, 'a> {
         Ok(objects)
     }
 
-    fn folder(&mut self, folder: &FolderPath, depth: usize) -> Result<Vec<Object>, BuildError> {
+    /// Builds a folder. A component starts from `inherited`, the objects that its parent has gathered so far.
+    fn folder(
+        &mut self,
+        folder: &FolderPath,
+        depth: usize,
+        inherited: Vec<Object>,
+    ) -> Result<Vec<Object>, BuildError> {
         let graph = self.graph;
         let Some(reader) = graph.get(folder) else {
             return Err(missing(folder).into());
@@ -89,11 +100,17 @@ impl<'b, 'a> Builder<'b, 'a> {
         if let Some(objects) = self.built.get(folder) {
             return Ok(objects.clone());
         }
-        let mut gathered = Gathered::default();
+        let mut gathered = Gathered {
+            ids: inherited.iter().map(Object::id).collect(),
+            objects: inherited,
+        };
         for resource in &reader.resources {
             let objects = match &resource.value {
                 Resource::File(path) => self.file(path)?,
-                Resource::Folder(folder) => self.folder(folder, depth + 1)?,
+                Resource::Folder(folder) if graph.is_component(folder) => {
+                    return Err(wrong_list(reader, resource.line, "resources", "components"));
+                }
+                Resource::Folder(folder) => self.folder(folder, depth + 1, Vec::new())?,
             };
             for object in objects {
                 let clash = gathered.add(object);
@@ -112,7 +129,32 @@ impl<'b, 'a> Builder<'b, 'a> {
         for patch in &reader.patches {
             self.empties.extend(&patch.manifests.empties);
         }
-        let mut objects = patch(gathered.objects, &reader.patches, self.loader)?;
+        let mut objects = gathered.objects;
+        for component in &reader.components {
+            if !graph.is_component(&component.value) {
+                return Err(wrong_list(
+                    reader,
+                    component.line,
+                    "components",
+                    "resources",
+                ));
+            }
+            self.applied += 1;
+            if self.applied > MAX_COMPONENT_USES {
+                let at = location(&reader.path, component.line, Some("components".to_owned()));
+                let message =
+                    format!("the build applies components more than {MAX_COMPONENT_USES} times");
+                return Err(Issue::of_author(
+                    Feature::RenderFailed,
+                    at,
+                    message,
+                    "nest fewer components",
+                )
+                .into());
+            }
+            objects = self.folder(&component.value, depth + 1, objects)?;
+        }
+        let mut objects = patch(objects, &reader.patches, self.loader)?;
         self.loader.check()?;
         self.transform(reader, &mut objects)?;
         if self.uses.get(folder).is_some_and(|uses| *uses > 1) {
@@ -154,6 +196,9 @@ impl<'b, 'a> Builder<'b, 'a> {
             }
         }
         self.each(objects, |object| relabel(object, kustomization, reader))?;
+        for patch in reader.patches.iter().filter(|patch| patch.is_late()) {
+            apply_operations(objects.iter_mut(), patch)?;
+        }
         for entry in &kustomization.replicas {
             let mut found = false;
             for object in objects
@@ -231,7 +276,6 @@ fn relabel(
 }
 
 /// Objects that are gathered, each id once.
-#[derive(Default)]
 struct Gathered {
     objects: Vec<Object>,
     ids: HashSet<Id>,
@@ -260,6 +304,19 @@ pub(crate) fn fallback(folder: &FolderPath) -> RepoPath {
     folder
         .join(FILE_NAMES[0])
         .expect("because the name of a file can follow every folder")
+}
+
+/// Reports a component that is listed as a resource, or the reverse.
+fn wrong_list(reader: &Reader, line: u32, listed: &str, right: &str) -> BuildError {
+    let at = location(&reader.path, line, Some(listed.to_owned()));
+    let message = format!("the kind of this kustomization cannot be listed under {listed}");
+    Issue::of_author(
+        Feature::RenderFailed,
+        at,
+        message,
+        format!("list it under {right}"),
+    )
+    .into()
 }
 
 fn missing(folder: &FolderPath) -> Issue {

@@ -15,7 +15,7 @@ use super::issue::{Feature, Issue, location};
 use super::load::Loader;
 use super::manifest::Manifests;
 use super::node::FileId;
-use super::parse::{FILE_NAMES, Kustomization, Located, Target};
+use super::parse::{FILE_NAMES, Kustomization, Located, PatchEntry, PatchField};
 use super::path::spell;
 use super::survey::Survey;
 
@@ -34,7 +34,9 @@ pub struct Reader {
     pub kustomization: Arc<Kustomization>,
     /// Where its `resources:` lead, in their order. What leads nowhere is among the issues.
     pub resources: Vec<Located<Resource>>,
-    /// The files of its patches, in their order.
+    /// Where its `components:` lead, in their order.
+    pub components: Vec<Located<FolderPath>>,
+    /// Its patches, in their order.
     pub patches: Vec<PatchFile>,
     /// The files of its patches that are not understood.
     pub(crate) unread: Vec<RepoPath>,
@@ -60,12 +62,19 @@ pub struct Generator {
 /// A file of patches.
 #[derive(Debug, Clone)]
 pub struct PatchFile {
-    /// The file.
+    /// The file; the kustomization for an inline patch.
     pub path: RepoPath,
-    /// Which objects its patch is for; without, the patches themselves say.
-    pub target: Option<Target>,
+    /// Its entry in the kustomization.
+    pub entry: PatchEntry,
     pub(crate) file: FileId,
     pub(crate) manifests: Arc<Manifests>,
+}
+
+impl PatchFile {
+    /// Whether it is applied after the namespace, the labels and the annotations of its kustomization.
+    pub(crate) fn is_late(&self) -> bool {
+        self.entry.field == PatchField::Json6902
+    }
 }
 
 /// Where an entry of `resources:` leads.
@@ -217,9 +226,21 @@ impl Graph {
         let read: BTreeSet<&FolderPath> =
             readers.flat_map(|(_, reader)| reader.folders()).collect();
         let folders = self.nodes.keys();
-        folders
+        let mut roots: Vec<_> = folders
             .filter(|folder| inside(folder) && !read.contains(folder))
-            .collect()
+            .collect();
+        // A component that nothing here uses is no build of its own beside real ones.
+        let is_spare = |folder: &FolderPath| folder != below && self.is_component(folder);
+        if !roots.iter().all(|root| is_spare(root)) {
+            roots.retain(|root| !is_spare(root));
+        }
+        roots
+    }
+
+    /// Whether the kustomization of a folder is a component.
+    pub(crate) fn is_component(&self, folder: &FolderPath) -> bool {
+        self.get(folder)
+            .is_some_and(|reader| reader.kustomization.is_component)
     }
 
     /// Returns every kustomization that the build of a folder reads, its own first.
@@ -264,8 +285,17 @@ impl Graph {
 
     /// Returns all issues, sorted. What stands outside of a folder is also named as it is spelled from there.
     pub fn issues(&self, from: &FolderPath) -> Vec<Issue> {
+        self.issues_of(from, |_| true)
+    }
+
+    /// Like [`issues`](Self::issues), for the kustomizations of some folders.
+    pub(crate) fn issues_of(
+        &self,
+        from: &FolderPath,
+        counts: impl Fn(&FolderPath) -> bool,
+    ) -> Vec<Issue> {
         let mut issues: Vec<Issue> = Vec::new();
-        for reader in self.nodes.values() {
+        for (_, reader) in self.nodes.iter().filter(|(folder, _)| counts(folder)) {
             let all = reader.kustomization.issues.iter().chain(&reader.issues);
             issues.extend(all.cloned().map(|issue| spelled(issue, from)));
         }
@@ -345,14 +375,23 @@ impl Reader {
             Resource::File(path) => Some(path),
             Resource::Folder(_) => None,
         });
-        let patches = self.patches.iter().map(|patch| &patch.path);
+        let patches = self.patch_files();
         let generators = self.generators.iter();
         let inputs = generators.flat_map(|it| it.envs.iter().chain(&it.files));
         resources.chain(patches).chain(inputs)
     }
 
+    /// Returns the files of its patches.
+    pub(crate) fn patch_files(&self) -> impl Iterator<Item = &RepoPath> {
+        let patches = self
+            .patches
+            .iter()
+            .filter(|patch| patch.entry.inline.is_none());
+        patches.map(|patch| &patch.path)
+    }
+
     /// Returns the files that it names, also in ways that are not modelled.
-    fn possible_files(&self) -> impl Iterator<Item = &RepoPath> {
+    pub(crate) fn possible_files(&self) -> impl Iterator<Item = &RepoPath> {
         let mentioned = self.mentioned.iter().filter_map(|resource| match resource {
             Resource::File(path) => Some(path),
             Resource::Folder(_) => None,
@@ -368,6 +407,7 @@ impl Reader {
                 Resource::Folder(folder) => Some(folder),
                 Resource::File(_) => None,
             })
+            .chain(self.components.iter().map(|component| &component.value))
     }
 
     /// Returns the line of the first entry that leads to a folder of a kind.

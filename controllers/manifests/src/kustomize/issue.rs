@@ -18,9 +18,9 @@ pub enum Feature {
     PatchesOutsideTree,
     /// Any other reason for which kustomize would not build it.
     RenderFailed,
-    /// A patch that stands in the kustomization itself.
+    /// An inline patch whose text is escaped or folded.
     PatchesInline,
-    /// A patch that is a list of JSON operations.
+    /// A JSON 6902 patch that renames an object.
     PatchesJson6902,
     /// A generator whose result has a hash in its name, or that changes another object.
     ConfigMapGenerator,

@@ -35,11 +35,16 @@ fn below(folder: &FolderPath, root: &FolderPath) -> String {
 /// first.
 fn read_only_bases(graph: &Graph, folder: &FolderPath, root: &FolderPath) -> Vec<String> {
     let mut seen = BTreeSet::new();
-    let mut bases = Vec::new();
+    let (mut bases, mut components) = (Vec::new(), Vec::new());
     for at in graph.reached_from(root) {
         let Some(reader) = graph.get(at) else {
             continue;
         };
+        for component in &reader.components {
+            if !is_in(&component.value, folder) && seen.insert(component.value.clone()) {
+                components.push(spell_folder(root, &component.value));
+            }
+        }
         for resource in &reader.resources {
             let directory = directory(&resource.value);
             if is_in(&directory, folder) || !seen.insert(directory.clone()) {
@@ -52,6 +57,7 @@ fn read_only_bases(graph: &Graph, folder: &FolderPath, root: &FolderPath) -> Vec
             );
         }
     }
+    bases.append(&mut components);
     bases
 }
 

@@ -14,7 +14,7 @@ use super::manifest::{Manifests, too_large, unreadable_manifests};
 use super::merge::Texts;
 use super::node::{FileId, Site};
 use super::parse::{Kustomization, parse};
-use super::patches::json6902;
+
 use super::read::{Purpose, manifests};
 use crate::encoding::{Utf16, as_utf8};
 
@@ -167,9 +167,7 @@ impl<'a> Loader<'a> {
                     .keep_manifests(file, content, purpose, read.clone());
                 Ok(read)
             }
-            Err(problem) if problem.is_operations && purpose == Purpose::Patches => {
-                Err(json6902(path).into())
-            }
+
             Err(problem) => Err(unreadable_manifests(path, problem).into()),
         })
     }

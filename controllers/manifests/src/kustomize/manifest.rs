@@ -28,6 +28,8 @@ pub(crate) struct Manifests {
     pub(crate) list: Vec<Manifest>,
     /// Nulls that are written as nothing between braces or brackets. Kustomize writes them as empty texts.
     pub(crate) empties: Vec<Site>,
+    /// The operations, if it is a JSON 6902 patch; it has no objects then.
+    pub(crate) operations: Vec<super::operations::Operation>,
 }
 
 /// Something that kustomize would not read, or not as it looks.
@@ -36,8 +38,6 @@ pub(crate) struct Unreadable {
     pub(crate) line: u32,
     pub(crate) field: Option<&'static str>,
     pub(crate) message: String,
-    /// Whether it is a list of operations where a patch is expected.
-    pub(crate) is_operations: bool,
 }
 
 /// Reports a file of manifests that cannot be read.
@@ -66,7 +66,6 @@ pub(crate) fn whole(message: &str) -> Unreadable {
         line: 1,
         field: None,
         message: message.to_owned(),
-        is_operations: false,
     }
 }
 
@@ -122,7 +121,6 @@ fn lacking(line: u32, field: &'static str, message: &str) -> Unreadable {
         line,
         field: Some(field),
         message: message.to_owned(),
-        is_operations: false,
     }
 }
 
@@ -133,7 +131,6 @@ fn check_identity(node: &Node, line: u32) -> Result<(), Unreadable> {
             line,
             field: None,
             message: "the document is no Kubernetes object".to_owned(),
-            is_operations: node.items().is_some(),
         });
     }
     let text = |node: Option<&Node>| -> Option<String> { Some(node?.as_str()?.to_owned()) };

@@ -36,6 +36,8 @@ mod load;
 mod manifest;
 mod namespace;
 mod object;
+mod operations;
+mod options;
 pub(crate) mod overlay;
 mod pairs;
 pub mod parse;
@@ -67,6 +69,7 @@ pub use issue::{BuildError, Feature, Issue};
 pub use layout::{Layout, LayoutMode, RenderRoot, layout};
 pub use load::Reads;
 pub use object::{Home, Id, Origin};
+pub use options::{PatchMode, WriteOptions};
 pub(crate) use parse::FILE_NAMES;
 
 use crate::folder::Position;

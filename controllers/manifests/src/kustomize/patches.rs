@@ -14,8 +14,8 @@ use super::manifest::Manifest;
 use super::merge::{GroupVersionKind, MergeError, Merged, Texts, merge};
 use super::node::{Content, Node, Supplier};
 use super::object::{Id, Object, Step, Way};
-use super::pairs;
-use super::parse::{Expression, Target};
+use super::parse::{Expression, PatchField, Target};
+use super::{operations, pairs};
 
 /// Patches some objects, one file after the other.
 pub(crate) fn patch(
@@ -28,8 +28,11 @@ pub(crate) fn patch(
     }
     let mut objects: Vec<Option<Object>> = objects.into_iter().map(Some).collect();
     let known = Known::of(&objects);
-    for patch in patches {
-        match &patch.target {
+    for patch in patches.iter().filter(|patch| !patch.is_late()) {
+        match &patch.entry.target {
+            Some(_) if !patch.manifests.operations.is_empty() => {
+                apply_operations(objects.iter_mut().flatten(), patch)?;
+            }
             Some(target) => with_target(&mut objects, patch, target, loader)?,
             None => by_identity(&mut objects, &known, patch, loader)?,
         }
@@ -64,6 +67,7 @@ fn by_identity(
     loader: &Loader<'_>,
 ) -> Result<(), Box<Issue>> {
     let mut has_deleted = false;
+    let is_legacy = patch.entry.field == PatchField::StrategicMerge;
     for manifest in &patch.manifests.list {
         if has_deleted {
             return Err(refused(
@@ -88,14 +92,11 @@ fn by_identity(
                 "name the object as it is before this kustomization changes its namespace, or take the patch out",
             ));
         };
-        apply(
-            &mut objects[*index],
-            patch,
-            manifest,
-            &manifest.node,
-            loader,
-        )?;
-        has_deleted = objects[*index].is_none();
+        // Kustomize applies the deprecated list as it applies a patch with a target.
+        let texts = is_legacy.then(|| as_texts(&manifest.node, loader));
+        let node = texts.as_ref().unwrap_or(&manifest.node);
+        apply(&mut objects[*index], patch, manifest, node, loader)?;
+        has_deleted = !is_legacy && objects[*index].is_none();
     }
     Ok(())
 }
@@ -342,15 +343,42 @@ fn refused(path: &RepoPath, line: u32, message: &str, remedy: &str) -> Box<Issue
     Issue::of_author(Feature::RenderFailed, at, message, remedy).into()
 }
 
-/// Reports a patch that is a list of operations.
-pub(crate) fn json6902(path: &RepoPath) -> Issue {
-    Issue {
-        actor: Actor::Nobody,
-        ..Issue::of_author(
-            Feature::PatchesJson6902,
-            location(path, 1, None),
-            "a patch that is a list of operations is not understood yet",
-            "write it as a part of the object that it changes",
-        )
+/// Applies a JSON 6902 patch to every object that its target selects.
+pub(crate) fn apply_operations<'o>(
+    objects: impl Iterator<Item = &'o mut Object>,
+    patch: &PatchFile,
+) -> Result<(), Box<Issue>> {
+    let (Some(target), [first, ..]) = (&patch.entry.target, &patch.manifests.operations[..]) else {
+        return Ok(());
+    };
+    for object in objects.filter(|object| target.selects(object)) {
+        let id = object.id();
+        if !patch.is_late() {
+            object.previous.push(id.clone());
+        }
+        let title = object.title();
+        operations::apply(object, &patch.manifests.operations).map_err(|failed| {
+            let message = format!("the operation does not apply to {title}");
+            refused(
+                &patch.path,
+                failed.line,
+                &message,
+                "correct its path, or the value that it tests",
+            )
+        })?;
+        if object.id() != id {
+            return Err(Box::new(Issue {
+                actor: Actor::Nobody,
+                ..Issue::of_author(
+                    Feature::PatchesJson6902,
+                    location(&patch.path, first.line, None),
+                    format!(
+                        "a patch that changes the name, namespace or type of {title} is not supported"
+                    ),
+                    "change that in the object's own document",
+                )
+            }));
+        }
     }
+    Ok(())
 }

@@ -13,6 +13,8 @@ use super::folded::refold;
 use super::lines::{LineIndex, offset};
 use super::manifest::{Manifests, Unreadable, take_apart, whole};
 use super::node::{Content, FileId, Node, Site, Supplier};
+use super::operations::Operation;
+use super::parse::Inline;
 use super::scalar::{Moment, moment, resolve};
 use crate::encoding::{self, Utf16};
 use crate::yaml::{self, Document, Entry, Kind, Meaning, Style};
@@ -33,17 +35,48 @@ pub(crate) fn manifests(
     purpose: Purpose,
 ) -> Result<Manifests, Unreadable> {
     let text = encoding::decode(bytes).ok_or_else(|| whole("the file is not UTF-8"))?;
-    let composed = yaml::compose(&text).map_err(|error| Unreadable {
-        line: error.line,
+    let source = Source {
+        file,
+        at: 0,
+        lines: 0,
+        is_utf16: Utf16::of(bytes).is_some(),
+    };
+    read(&text, source, purpose)
+}
+
+/// Reads a patch that is written inside a kustomization.
+pub(crate) fn inline_patch(inline: &Inline, file: FileId) -> Result<Manifests, Unreadable> {
+    let source = Source {
+        file,
+        at: inline.at as usize,
+        lines: inline.line - 1,
+        is_utf16: false,
+    };
+    read(&inline.text, source, Purpose::Patches)
+}
+
+/// Where a text comes from.
+#[derive(Clone, Copy)]
+struct Source {
+    file: FileId,
+    /// How many bytes and lines of the file precede the text.
+    at: usize,
+    lines: u32,
+    is_utf16: bool,
+}
+
+fn read(text: &str, source: Source, purpose: Purpose) -> Result<Manifests, Unreadable> {
+    let composed = yaml::compose(text).map_err(|error| Unreadable {
+        line: source.lines + error.line,
         field: None,
         message: format!("the file does not parse: {}", error.problem),
-        is_operations: false,
     })?;
     let mut reader = Reader {
         text: &composed.body,
         lines: LineIndex::new(&composed.body),
-        before: composed.before,
-        file,
+        before: source.at + composed.before,
+        lines_before: source.lines,
+        file: source.file,
         purpose,
         rewrites: false,
         open: 0,
@@ -52,7 +85,14 @@ pub(crate) fn manifests(
     };
     let mut found = VecDeque::new();
     let is_alone = composed.documents.len() == 1;
-    if Utf16::of(bytes).is_some() && composed.documents.iter().skip(1).any(|it| !it.is_empty()) {
+    if purpose == Purpose::Patches
+        && let Some(first) = composed.documents.first()
+        && let Kind::Sequence { items, .. } = &first.root.kind
+        && !items.is_empty()
+    {
+        return reader.operations(first, items, &composed.documents[1..]);
+    }
+    if source.is_utf16 && composed.documents.iter().skip(1).any(|it| !it.is_empty()) {
         return Err(whole(
             "it is UTF-16 with several documents, of which kustomize reads only the first",
         ));
@@ -68,6 +108,7 @@ pub(crate) fn manifests(
     Ok(Manifests {
         list: take_apart(found)?,
         empties: reader.empties,
+        operations: Vec::new(),
     })
 }
 
@@ -117,6 +158,7 @@ struct Reader<'a> {
     text: &'a str,
     lines: LineIndex,
     before: usize,
+    lines_before: u32,
     file: FileId,
     purpose: Purpose,
     /// Whether what is read now is written as JSON in between, so that no style of YAML is left.
@@ -129,7 +171,34 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn line(&self, at: usize) -> u32 {
-        self.lines.line_of(offset(at))
+        self.lines_before + self.lines.line_of(offset(at))
+    }
+
+    /// Reads the items of a document as a JSON 6902 patch.
+    fn operations(
+        &self,
+        document: &Document,
+        items: &[yaml::Node],
+        others: &[Document],
+    ) -> Result<Manifests, Unreadable> {
+        let at = document.root.start;
+        if let Some(other) = others.iter().find(|other| !other.is_empty()) {
+            return Err(self.error(other.root.start, "a second document, which kustomize drops"));
+        }
+        if let Some(problem) = &document.problem {
+            return Err(self.error(at, problem.kind.to_string()));
+        }
+        if self.text.trim_start().starts_with('[') && !encoding::is_json(self.text) {
+            return Err(self.error(at, "a patch that starts with a bracket must be JSON"));
+        }
+        let operations = items.iter().map(|item| {
+            let operation = Operation::read(item, self.line(item.start), &|at| self.supplier(at));
+            operation.map_err(|problem| self.error(item.start, problem))
+        });
+        Ok(Manifests {
+            operations: operations.collect::<Result<_, _>>()?,
+            ..Manifests::default()
+        })
     }
 
     fn error(&self, at: usize, message: impl Into<String>) -> Unreadable {
@@ -137,7 +206,6 @@ impl Reader<'_> {
             line: self.line(at),
             field: None,
             message: message.into(),
-            is_operations: false,
         }
     }
 

@@ -9,9 +9,10 @@ use super::generator::file_source;
 use super::graph::{Generator, PatchFile, Reader, Resource, is_in};
 use super::issue::{Feature, Issue, location};
 use super::load::{Loader, Seen};
-use super::parse::{FILE_NAMES, Located};
+use super::manifest::{Manifests, unreadable_manifests};
+use super::parse::{FILE_NAMES, Located, PatchEntry, PatchField};
 use super::path::{Destination, follow, is_fetched, looks_fetched};
-use super::read::Purpose;
+use super::read::{Purpose, inline_patch};
 
 /// Reads the kustomization of one folder.
 pub(crate) struct Survey<'s, 'a> {
@@ -48,6 +49,7 @@ impl Survey<'_, '_> {
             file: self.loader.id(&path),
             kustomization: Arc::default(),
             resources: Vec::new(),
+            components: Vec::new(),
             patches: Vec::new(),
             unread: Vec::new(),
             mentioned: Vec::new(),
@@ -61,6 +63,7 @@ impl Survey<'_, '_> {
             None => reader.issues.push(unreadable(&reader.path)),
         }
         self.follow_resources(&mut reader);
+        self.follow_components(&mut reader);
         self.follow_patches(&mut reader)?;
         self.follow_inputs(&mut reader);
         let mentions = reader.kustomization.mentions.iter();
@@ -92,28 +95,105 @@ impl Survey<'_, '_> {
         }
     }
 
+    fn follow_components(&mut self, reader: &mut Reader) {
+        for (index, entry) in reader.kustomization.components.iter().enumerate() {
+            let lost = match self.resource(&entry.value) {
+                Ok(Resource::Folder(value)) => {
+                    reader.components.push(Located {
+                        value,
+                        at: entry.at,
+                        line: entry.line,
+                    });
+                    continue;
+                }
+                Ok(Resource::File(_)) => Lost::NotKustomized,
+                Err(lost) => lost,
+            };
+            let at = location(
+                &reader.path,
+                entry.line,
+                Some(format!("components[{index}]")),
+            );
+            reader
+                .issues
+                .push(lost.issue(Feature::RenderFailed, at, &entry.value));
+        }
+    }
+
     fn follow_patches(&mut self, reader: &mut Reader) -> Result<(), ReadError> {
-        for (index, patch) in reader.kustomization.patches.iter().enumerate() {
-            let field = format!("patches[{index}].path");
-            match self.file(&patch.path.value) {
-                Ok(path) => match self.loader.manifests(&path, Purpose::Patches)? {
-                    Ok(manifests) => reader.patches.push(PatchFile {
-                        file: self.loader.id(&path),
-                        target: patch.target.clone(),
-                        manifests,
-                        path,
-                    }),
-                    Err(issue) => {
-                        reader.issues.push(*issue);
-                        reader.unread.push(path);
+        for entry in &reader.kustomization.patches {
+            let field = format!("{}[{}]", entry.field.key(), entry.index);
+            let at = |field| location(&reader.path, entry.path.line, Some(field));
+            let (path, read) = match &entry.inline {
+                Some(inline) => {
+                    let read = inline_patch(inline, reader.file).map(Arc::new);
+                    let read = read
+                        .map_err(|problem| Box::new(unreadable_manifests(&reader.path, problem)));
+                    (reader.path.clone(), read)
+                }
+                None => match self.file(&entry.path.value) {
+                    Ok(path) => {
+                        let read = self.loader.manifests(&path, Purpose::Patches)?;
+                        (path, read)
+                    }
+                    Err(lost) => {
+                        let key = if entry.field == PatchField::StrategicMerge {
+                            ""
+                        } else {
+                            ".path"
+                        };
+                        let at = at(format!("{field}{key}"));
+                        reader.issues.push(lost.issue(
+                            Feature::PatchesOutsideTree,
+                            at,
+                            &entry.path.value,
+                        ));
+                        continue;
                     }
                 },
-                Err(lost) => {
-                    let at = location(&reader.path, patch.path.line, Some(field));
-                    let issue = lost.issue(Feature::PatchesOutsideTree, at, &patch.path.value);
-                    reader.issues.push(issue);
+            };
+            match read {
+                Ok(manifests) => {
+                    if let Some((message, remedy)) = misplaced(entry, &manifests) {
+                        reader.issues.push(Issue::of_author(
+                            Feature::RenderFailed,
+                            at(field),
+                            message,
+                            remedy,
+                        ));
+                    }
+                    let (file, entry) = (self.loader.id(&path), entry.clone());
+                    reader.patches.push(PatchFile {
+                        path,
+                        entry,
+                        file,
+                        manifests,
+                    });
+                }
+                Err(issue) => {
+                    reader.issues.push(*issue);
+                    reader.unread.extend(entry.inline.is_none().then_some(path));
                 }
             }
+        }
+        let patches = reader.patches.iter();
+        let mut legacy = patches
+            .filter(|patch| patch.entry.field == PatchField::StrategicMerge)
+            .peekable();
+        if let Some(line) = legacy.peek().map(|patch| patch.entry.path.line)
+            && legacy.all(|patch| *patch.manifests == Manifests::default())
+        {
+            let at = location(
+                &reader.path,
+                line,
+                Some(PatchField::StrategicMerge.key().to_owned()),
+            );
+            reader.issues.push(Issue::of_author(
+                Feature::RenderFailed,
+                at,
+                "every patch of the list is empty",
+                "take the list out",
+            ));
         }
         Ok(())
     }
@@ -215,6 +295,30 @@ impl Survey<'_, '_> {
                 None => Err(Lost::Missing),
             },
         }
+    }
+}
+
+/// Returns the problem and its remedy if kustomize does not take a patch of this form in this entry.
+fn misplaced(entry: &PatchEntry, patch: &Manifests) -> Option<(&'static str, &'static str)> {
+    let has_name = entry
+        .target
+        .as_ref()
+        .is_some_and(|target| target.name.is_some());
+    match (entry.field, !patch.operations.is_empty()) {
+        (PatchField::StrategicMerge | PatchField::Patches, true) if entry.target.is_none() => {
+            Some((
+                "a JSON 6902 patch needs a target",
+                "list it under patches with a target",
+            ))
+        }
+        (PatchField::Json6902, false) => Some((
+            "the patch is not a list of operations",
+            "list it under patches",
+        )),
+        (PatchField::Json6902, true) if !has_name => {
+            Some(("the target has no name", "add target.name"))
+        }
+        _ => None,
     }
 }
 

@@ -274,7 +274,7 @@ impl Planner<'_, '_> {
                 .collect();
             let overlay = Overlay::new(self.tree, &tried.changed);
             let of = (root, &*render);
-            let writable = &self.policy.folder;
+            let writable = (&self.policy.folder, self.policy.kustomize.patches);
             let changed = change_render(overlay.tree(), of, writable, &desired_changes, self.cache);
             let changed = match changed {
                 Ok(changed) => changed,
@@ -297,6 +297,9 @@ impl Planner<'_, '_> {
                     tried.refused.insert((*id).clone(), refusal);
                 }
             }
+            tried
+                .changed
+                .extend(changed.removed.into_iter().map(|path| (path, None)));
             let files = changed.files.into_iter();
             tried
                 .changed

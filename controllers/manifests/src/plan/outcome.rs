@@ -32,6 +32,8 @@ pub struct Outcome {
     pub encrypted: Vec<EncryptedObject>,
     /// The fields that a controller has taken over, so that the documents keep theirs.
     pub scaled: Vec<Scaled>,
+    /// The builds outside the folder that share a changed file, where the target allows that.
+    pub shared_builds: BTreeSet<model::FolderPath>,
     /// What the refusals leave out, where that was asked for.
     pub explanations: Explanations,
     /// Whether the folder was accepted and nothing builds it or reads it from outside: then an edit of a document
@@ -418,6 +420,7 @@ impl Outcome {
             retained: Vec::new(),
             encrypted: Vec::new(),
             scaled: Vec::new(),
+            shared_builds: BTreeSet::new(),
             explanations: Explanations::default(),
             is_plain_folder: false,
         }

@@ -19,6 +19,15 @@ impl Planner<'_, '_> {
         id: &ResourceId,
         object: &Arc<DesiredObject>,
     ) -> Option<Decision> {
+        if let Some(root) = self.folder.closed_builds().first() {
+            let path = self
+                .folder
+                .in_closed_build(id)
+                .map(|document| document.path.clone());
+            let refusal =
+                refuse::closed_build(&path.unwrap_or_else(|| self.kustomization_of(root)));
+            return Some(Decision::refused(refuse::of_object(id, refusal)));
+        }
         if self.folder.find(id).is_none()
             && let Some((at, is_missing)) = self.folder.unresolved(id, &object.served().kind)
         {

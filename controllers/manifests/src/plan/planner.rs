@@ -60,6 +60,7 @@ pub(crate) struct Planner<'a, 's> {
     /// What is sealed and no configuration of SOPS covers.
     pub(super) uncovered: Vec<ResourceId>,
     pub(super) scaled: Vec<Scaled>,
+    pub(super) shared_builds: BTreeSet<FolderPath>,
     pub(super) decisions: BTreeMap<ResourceId, Decision>,
 }
 
@@ -91,6 +92,7 @@ impl<'a, 's> Planner<'a, 's> {
             reasons: Vec::new(),
             uncovered: Vec::new(),
             scaled: Vec::new(),
+            shared_builds: BTreeSet::new(),
             decisions: BTreeMap::new(),
         }
     }
@@ -135,6 +137,11 @@ impl<'a, 's> Planner<'a, 's> {
             return Ok(Some(Decision::LeftOut { owner }));
         }
         let folder = self.folder;
+        if let Some((document, other)) = folder.duplicate(id) {
+            return Ok(Some(Decision::refused(refuse::duplicate(
+                id, document, other,
+            ))));
+        }
         let document = folder.find(id);
         if object.is_sensitive() {
             if let (None, [made, ..]) = (document, folder.made(id)) {
@@ -238,7 +245,10 @@ impl<'a, 's> Planner<'a, 's> {
         let path = match (document, folder.made(id)) {
             (Some(document), _) => document.path.clone(),
             (None, [made, ..]) => self.source_of(made),
-            (None, []) => return Decision::NoChange,
+            (None, []) => match folder.in_closed_build(id) {
+                Some(document) => document.path.clone(),
+                None => return Decision::NoChange,
+            },
         };
         let reason = match (self.policy.prune, cause) {
             (PruneMode::Never, _) => Some(RetainedReason::PruneNever),
@@ -247,6 +257,12 @@ impl<'a, 's> Planner<'a, 's> {
         };
         if let Some(reason) = reason {
             return Decision::Retained { path, reason };
+        }
+        if let Some((document, other)) = folder.duplicate(id) {
+            return Decision::refused(refuse::duplicate(id, document, other));
+        }
+        if document.is_none() && folder.made(id).is_empty() {
+            return Decision::refused(refuse::of_object(id, refuse::closed_build(&path)));
         }
         let Some(document) = document else {
             self.built_removals.insert(id.clone());
@@ -379,6 +395,7 @@ impl<'a, 's> Planner<'a, 's> {
             retained,
             encrypted: self.reasons,
             scaled: self.scaled,
+            shared_builds: self.shared_builds,
             explanations: Explanations::default(),
             is_plain_folder: false,
         }

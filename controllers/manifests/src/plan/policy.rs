@@ -35,6 +35,8 @@ pub struct Policy {
     /// Whether a first write into a folder that is missing or empty also brings `README.md` and
     /// `.gittargetignore` (D57). An adopted folder never gets them.
     pub bootstrap: bool,
+    /// What may be written in a kustomize folder beyond documents and entries.
+    pub kustomize: crate::kustomize::WriteOptions,
 }
 
 impl Policy {
@@ -50,6 +52,7 @@ impl Policy {
             catalog: catalog.into(),
             defaults: Defaults::builtin(),
             bootstrap: false,
+            kustomize: crate::kustomize::WriteOptions::default(),
         }
     }
 }

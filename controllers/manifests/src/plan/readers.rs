@@ -42,6 +42,11 @@ impl Planner<'_, '_> {
         moved: &[FolderPath],
         changed: &Changes,
     ) -> Result<Option<Refusal>, ReadError> {
+        let is_changed = |path: &RepoPath| changed.get(path) != self.changed.get(path);
+        let mut closed = self.folder.closed_builds().iter();
+        if let Some(root) = closed.find(|root| self.folder.graph().may_change(root, is_changed)) {
+            return Ok(Some(refuse::fan_in(&self.kustomization_of(root))));
+        }
         if !self.has_readers()? {
             return Ok(None);
         }
@@ -77,7 +82,11 @@ impl Planner<'_, '_> {
             .collect();
         let own = moved.iter().filter(|root| !covered.contains(root)).count();
         let is_fan_in = elsewhere.len() + own > 1;
-        Ok(is_fan_in.then(|| refuse::fan_in(&crate::kustomize::file_in(last))))
+        if is_fan_in && self.policy.kustomize.edit_shared_files {
+            self.shared_builds.extend(elsewhere);
+            return Ok(None);
+        }
+        Ok(is_fan_in.then(|| refuse::shared_file(&crate::kustomize::file_in(last))))
     }
 
     /// Builds a kustomization on changed files, or says why that fails.

@@ -395,6 +395,40 @@ pub(crate) fn fan_in(kustomization: &RepoPath) -> Refusal {
     )
 }
 
+/// Several builds outside the folder would change with the edit.
+pub(crate) fn shared_file(kustomization: &RepoPath) -> Refusal {
+    let mut refusal = fan_in(kustomization);
+    refusal
+        .remedy
+        .push_str(", or set spec.kustomize.sharedFiles: Edit to change all of them");
+    refusal
+}
+
+/// A nested build that cannot be rendered makes the object, or may.
+pub(crate) fn closed_build(path: &RepoPath) -> Refusal {
+    of_build(
+        IssueKind::UnsupportedKustomize,
+        path,
+        format!(
+            "{path} belongs to a nested build that cannot be rendered and may make this object"
+        ),
+        "run gitops-reverser analyze on that kustomization to see why, or add its folder to .gittargetignore if nothing applies it",
+    )
+}
+
+/// Two files that no kustomization lists have the object.
+pub(crate) fn duplicate(id: &ResourceId, document: &Document, other: &Document) -> Refusal {
+    Refusal {
+        issue: Some(IssueKind::DuplicateIdentity),
+        message: format!(
+            "duplicate {id}: also in {} line {}",
+            other.path, other.name_line
+        ),
+        remedy: "keep one of the two documents".to_owned(),
+        ..edit_refusal(id, at_document(document))
+    }
+}
+
 /// A file cannot be listed, so nobody would build it (RG-5).
 pub(crate) fn unlistable(kustomization: &RepoPath, problem: &Unlistable) -> Refusal {
     let mut refusal = of_build(

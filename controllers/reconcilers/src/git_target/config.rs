@@ -43,6 +43,7 @@ pub(super) fn read(
             folder,
             window,
             prune: prune(target),
+            kustomize: kustomize(target),
             serialize_namespace: target.spec.serialize_namespace,
             source_namespaces: BTreeSet::new(),
             placement,
@@ -78,6 +79,21 @@ pub fn prune(target: &GitTarget) -> manifests::PruneMode {
         PruneMode::Never => manifests::PruneMode::Never,
         PruneMode::OnEvent => manifests::PruneMode::OnEvent,
         PruneMode::Always => manifests::PruneMode::Always,
+    }
+}
+
+/// Reads what may be written in a kustomize folder.
+pub fn kustomize(target: &GitTarget) -> manifests::kustomize::WriteOptions {
+    use crds::git_target::{PatchMode, SharedFiles};
+    use manifests::kustomize::{PatchMode as Mode, WriteOptions};
+    let settings = target.spec.kustomize.clone().unwrap_or_default();
+    WriteOptions {
+        patches: match settings.patches {
+            None | Some(PatchMode::ReadOnly) => Mode::ReadOnly,
+            Some(PatchMode::Edit) => Mode::Edit,
+            Some(PatchMode::Author) => Mode::Author,
+        },
+        edit_shared_files: settings.shared_files == Some(SharedFiles::Edit),
     }
 }
 

@@ -13,7 +13,7 @@ pub(crate) mod refusal_hint;
 mod tests;
 pub(crate) mod watches;
 
-pub use config::{placement, prune};
+pub use config::{kustomize, placement, prune};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

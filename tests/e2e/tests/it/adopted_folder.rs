@@ -132,3 +132,80 @@ fn an_adopted_folder_gets_no_twins_takes_secrets_and_reports_old_recipients() {
     wait_stale(&stage, "");
     stage.wait_ready("demo").unwrap();
 }
+
+#[test]
+fn an_overlay_edits_its_patches_and_overrides_its_base_once_the_target_allows_it() {
+    let map = |data: &str| {
+        format!(
+            "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: app\n  labels: {{mirrored: \"true\"}}\ndata:\n{data}"
+        )
+    };
+    let root = "namespace: team-a\nresources:\n- ../../base\ncomponents:\n- part\n";
+    let component = "kind: Component\npatches:\n- target: {kind: ConfigMap}\n  patch: |-\n    - op: replace\n      path: /data/level\n      value: info\n";
+    let seed = vec![
+        (
+            "base/kustomization.yaml".to_owned(),
+            "resources: [app.yaml]\n".to_owned(),
+        ),
+        (
+            "base/app.yaml".to_owned(),
+            map("  level: quiet\n  interval: 5m\n"),
+        ),
+        (format!("{FOLDER}/kustomization.yaml"), root.to_owned()),
+        (
+            format!("{FOLDER}/part/kustomization.yaml"),
+            component.to_owned(),
+        ),
+    ];
+    let stage = Stage::start(Setting {
+        seed,
+        ..Setting::default()
+    })
+    .unwrap();
+    stage.wait_current("demo").unwrap();
+    apply(
+        &stage,
+        "ConfigMap",
+        "app",
+        json!({"level": "debug", "interval": "5m"}),
+    );
+    let target = stage.conditions(TEAM, "gittarget/demo");
+    target
+        .wait_for(
+            "Ready",
+            ["False", "WriteBoundaryRefused", "spec.kustomize.patches"],
+        )
+        .unwrap();
+
+    configure(&stage, json!({"kustomize": {"patches": "Author"}}));
+    let edited = component.replace("info", "debug");
+    stage
+        .wait_file("part/kustomization.yaml", |text| {
+            text.trim_end() == edited.trim_end()
+        })
+        .unwrap();
+    apply(
+        &stage,
+        "ConfigMap",
+        "app",
+        json!({"level": "debug", "interval": "1m"}),
+    );
+    stage
+        .wait_file("configmap-app-patch.yaml", |text| {
+            text.contains("interval: 1m")
+        })
+        .unwrap();
+    apply(
+        &stage,
+        "ConfigMap",
+        "app",
+        json!({"level": "debug", "interval": "5m"}),
+    );
+    stage
+        .wait_file("kustomization.yaml", |text| {
+            text.trim_end() == root.trim_end()
+        })
+        .unwrap();
+    assert_eq!(stage.repository.files("main").unwrap().len(), 4);
+    stage.wait_ready("demo").unwrap();
+}

@@ -39,6 +39,7 @@ pub fn repository(rng: &mut Rng) -> Files {
         made.bases(&below);
         made.resources(&mut objects, bases == 0);
         made.generators();
+        made.component(&objects);
         made.patches(&objects);
         made.entries(&objects);
         made.write();
@@ -137,15 +138,78 @@ impl Kustomization<'_> {
         self.put("generatorOptions", options);
     }
 
+    fn component(&mut self, objects: &[Known]) {
+        if !self.rng.once_in(4) {
+            return;
+        }
+        let folder = format!("{}/part", self.folder);
+        let mut component = Kustomization {
+            rng: &mut *self.rng,
+            folder: &folder,
+            files: &mut *self.files,
+            entries: vec![("resources".to_owned(), Written::List(Vec::new()))],
+        };
+        let mut objects = objects.to_vec();
+        if component.rng.once_in(3) {
+            component.resources(&mut objects, false);
+        }
+        component.patches(&objects);
+        component.entries(&objects);
+        component.put("kind", Written::bare("Component"));
+        component.write();
+        self.put("components", Written::List(vec![Written::bare("part")]));
+    }
+
+    /// Returns the entry for a patch in a file, or inline.
+    fn patch_entry(&mut self, name: &str, text: String) -> Written {
+        if self.rng.once_in(3) {
+            // Entries are written two levels deep.
+            let lines: String = text.lines().map(|line| format!("\n      {line}")).collect();
+            return Written::map([("patch", Written::plain(&format!("|-{lines}"), text))]);
+        }
+        self.file(name, text);
+        Written::map([("path", Written::bare(name))])
+    }
+
+    /// Returns the entry of a JSON 6902 patch.
+    fn operations(&mut self, name: &str, known: &Known) -> Written {
+        const OPERATIONS: [&str; 5] = [
+            "- {op: add, path: /metadata/labels, value: {patched: here}}\n",
+            "- op: replace\n  path: /metadata/generateName\n  value: some\n",
+            "- op: add\n  path: /extra\n  value:\n    list: [one, two]\n    flag: yes\n- op: add\n  path: /extra/list/-\n  value: three\n",
+            "- {op: add, path: /more, value: [1, 2, 3]}\n- {op: remove, path: /more/1}\n- {op: move, from: /more/0, path: /moved}\n",
+            "- {op: add, path: /metadata/annotations/a~1b, value: noted}\n",
+        ];
+        let text: String = (0..=self.rng.below(2))
+            .map(|_| self.rng.one(&OPERATIONS))
+            .collect();
+        let mut entry = self.patch_entry(name, text);
+        let target = [("kind", known.kind.kind), ("name", known.name)];
+        entry.set(
+            "target",
+            Written::map(target.map(|(key, value)| (key, Written::bare(value)))),
+        );
+        entry
+    }
+
     fn patches(&mut self, objects: &[Known]) {
-        let mut patches = Vec::new();
+        let (mut patches, mut merges, mut late) = (Vec::new(), Vec::new(), Vec::new());
         for at in 0..self.rng.below(3) {
             let Some(known) = self.rng.pick(objects).cloned() else {
                 return;
             };
             let name = format!("patch{at}.yaml");
+            if self.rng.once_in(4) {
+                let list = if self.rng.once_in(3) {
+                    &mut late
+                } else {
+                    &mut patches
+                };
+                list.push(self.operations(&name, &known));
+                continue;
+            }
             let mut patch = known.kind.patch(self.rng, Taste::Tame, known.name);
-            let mut entry = Written::map([("path", Written::bare(&name))]);
+            let mut selected = None;
             let is_targeted = self.rng.once_in(3);
             if is_targeted {
                 let mut target = Written::map([("kind", Written::bare(known.kind.kind))]);
@@ -155,7 +219,7 @@ impl Kustomization<'_> {
                         Written::quoted(self.rng.one(&["one|two", "t.*", "one"])),
                     );
                 }
-                entry.set("target", target);
+                selected = Some(target);
             } else {
                 place(&mut patch, known.namespace);
             }
@@ -168,11 +232,25 @@ impl Kustomization<'_> {
                 text.push_str("---\n");
                 text.push_str(&patch.yaml());
             }
-            self.file(&name, text);
+            if !is_targeted && self.rng.once_in(5) {
+                self.file(&name, text);
+                merges.push(Written::bare(&name));
+                continue;
+            }
+            let mut entry = self.patch_entry(&name, text);
+            if let Some(target) = selected {
+                entry.set("target", target);
+            }
             patches.push(entry);
         }
-        if !patches.is_empty() {
-            self.put("patches", Written::List(patches));
+        for (key, list) in [
+            ("patches", patches),
+            ("patchesStrategicMerge", merges),
+            ("patchesJson6902", late),
+        ] {
+            if !list.is_empty() {
+                self.put(key, Written::List(list));
+            }
         }
     }
 

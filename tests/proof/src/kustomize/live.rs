@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use manifests::kustomize::change::{Changed, DesiredChange, ObjectKey, change};
-use manifests::kustomize::{Cache, Render, Rendered};
+use manifests::kustomize::change::{Changed, DesiredChange, ObjectKey, change_with};
+use manifests::kustomize::{Cache, PatchMode, Render, Rendered};
 use model::FolderPath;
 use serde_json::{Map, Value, json};
 
@@ -18,6 +18,8 @@ pub struct Live {
     pub files: Files,
     /// Where files may be written.
     pub writable: FolderPath,
+    /// Whether patches may be written.
+    pub patches: PatchMode,
     /// The objects of the build.
     pub before: Vec<Value>,
     /// The objects that were changed, by their positions in the build.
@@ -73,6 +75,7 @@ impl Live {
         Some(Self {
             files: files.clone(),
             writable,
+            patches: rng.one(&[PatchMode::ReadOnly, PatchMode::Edit, PatchMode::Author]),
             desired_changes: desired_changes.collect(),
             before,
         })
@@ -89,19 +92,19 @@ impl Live {
             self.desired_changes.values().cloned().collect();
         let root = FolderPath::new(root).map_err(|error| error.to_string())?;
         let mut cache = Cache::default();
-        let changed = change(
+        let changed = change_with(
             tree.tree(),
             &root,
-            &self.writable,
+            (&self.writable, self.patches),
             &desired_changes,
             &mut cache,
         );
         let changed: Changed = changed.map_err(|error| error.to_string())?;
         desired_changes.reverse();
-        let again = change(
+        let again = change_with(
             tree.tree(),
             &root,
-            &self.writable,
+            (&self.writable, self.patches),
             &desired_changes,
             &mut cache,
         );
@@ -110,11 +113,19 @@ impl Live {
         }
         let mut files = self.files.clone();
         for (path, bytes) in changed.files {
-            if !self.writable.contains(&path) || !files.contains_key(path.as_str()) {
+            if !self.writable.contains(&path)
+                || !(files.contains_key(path.as_str()) || self.patches == PatchMode::Author)
+            {
                 return Err(format!("{path} is written"));
             }
             files.insert(path.to_string(), bytes);
         }
+        files.retain(|path, _| {
+            !changed
+                .removed
+                .iter()
+                .any(|removed| removed.as_str() == path)
+        });
         let refused: BTreeMap<&ObjectKey, _> = changed
             .refused
             .iter()

@@ -390,6 +390,7 @@ pub(crate) fn target(folder: &str) -> Arc<TargetConfig> {
         serialize_namespace: None,
         source_namespaces: std::collections::BTreeSet::new(),
         placement: manifests::Placement::default(),
+        kustomize: manifests::kustomize::WriteOptions::default(),
         wording: branch::commit_message::MessageTemplates::default(),
         encryption: None,
         suspended: false,

@@ -217,6 +217,7 @@ fn configured() -> BranchMessage {
         serialize_namespace: None,
         source_namespaces: std::collections::BTreeSet::new(),
         placement: manifests::Placement::default(),
+        kustomize: manifests::kustomize::WriteOptions::default(),
         wording: branch::commit_message::MessageTemplates::default(),
         encryption: None,
         suspended: false,

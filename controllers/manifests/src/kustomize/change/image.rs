@@ -29,6 +29,13 @@ impl Route<'_, '_> {
         let (Some(before), Some(after)) = (read(old), read(wanted)) else {
             return self.document_image(way, wanted);
         };
+        // `newTag: TAG@DIGEST` supplies both parts in one key.
+        let is_joined = matches!(parts.tag, Some(ImagePart::Entry(_))) && parts.digest.is_none();
+        let (before, after) = if is_joined && before.digest.is_some() {
+            (with_digest_in_tag(before), with_digest_in_tag(after))
+        } else {
+            (before, after)
+        };
         let differing = differing(&before, &after, parts);
         let is_outside = differing.iter().any(|part| match part.supplier {
             Some(ImagePart::Entry(site)) => !self.router.is_writable(*site),
@@ -109,6 +116,15 @@ pub(super) fn read(value: &Value) -> Option<ImageReference> {
     let text = value.as_str()?;
     let reference = ImageReference::read(text);
     (!reference.name.is_empty() && reference.write() == text).then_some(reference)
+}
+
+fn with_digest_in_tag(mut reference: ImageReference) -> ImageReference {
+    if let Some(tag) = &mut reference.tag
+        && let Some(digest) = reference.digest.take()
+    {
+        *tag = format!("{tag}@{digest}");
+    }
+    reference
 }
 
 fn differing<'p>(

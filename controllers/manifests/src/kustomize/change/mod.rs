@@ -9,11 +9,14 @@
 //! with `image`, `list`, `entry` and `generated` (which input says them), `target` (what is said to inputs), `text` (new bytes),
 //! `trial` (built again), `refuse`.
 
+mod author;
 mod delta;
 mod entry;
 mod generated;
 mod image;
 mod list;
+mod overrides;
+mod patched;
 mod refuse;
 mod route;
 mod source;
@@ -26,13 +29,15 @@ mod trial;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use model::{FileTree, FolderPath, Refusal, RepoPath};
+use model::{FileTree, FolderPath, IssueKind, Refusal, RepoPath};
 use serde_json::Value;
 
 use super::cache::Cache;
 use super::issue::BuildError;
 use super::node::Supplier;
-use super::{Render, Rendered, build_with, gave_up};
+use super::overlay::Overlay;
+use super::{PatchMode, Render, Rendered, build_with, gave_up};
+use author::{Author, Files};
 use route::Router;
 use target::{DesiredValue, Edit};
 use trial::{Expected, Trial};
@@ -70,6 +75,8 @@ pub struct DesiredChange {
 pub struct Changed {
     /// The files that say something else, with all that they say then.
     pub files: BTreeMap<RepoPath, Vec<u8>>,
+    /// The files of our own patches that are no longer needed.
+    pub removed: BTreeSet<RepoPath>,
     /// The objects that become as wished, sorted, each with the files that say so. There is none where an object is
     /// so already.
     pub landed: Vec<(ObjectKey, BTreeSet<RepoPath>)>,
@@ -89,8 +96,28 @@ pub fn change(
     desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
+    change_with(
+        tree,
+        root,
+        (writable, PatchMode::ReadOnly),
+        desired_changes,
+        cache,
+    )
+}
+
+/// Like [`change()`], and writes patches as far as the mode allows.
+///
+/// # Errors
+/// Returns why the folder cannot be built as it is, or that a file could not be read.
+pub fn change_with(
+    tree: FileTree<'_>,
+    root: &FolderPath,
+    scope: (&FolderPath, PatchMode),
+    desired_changes: &[DesiredChange],
+    cache: &mut Cache,
+) -> Result<Changed, BuildError> {
     let render = build_with(tree, root, cache)?;
-    change_render(tree, (root, &render), writable, desired_changes, cache)
+    change_render(tree, (root, &render), scope, desired_changes, cache)
 }
 
 /// Finds what inputs have to say, as [`change()`] does, for a folder of which the render is at hand.
@@ -100,26 +127,112 @@ pub fn change(
 pub(crate) fn change_render(
     tree: FileTree<'_>,
     of: (&FolderPath, &Render),
-    writable: &FolderPath,
+    scope: (&FolderPath, PatchMode),
     desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     // What nobody thought of must not take the process down (GA-1).
-    let change = || change_unguarded(tree, of, writable, desired_changes, cache);
+    let change = || match scope {
+        (writable, PatchMode::Author) => {
+            route_or_author(tree, of, writable, desired_changes, cache)
+        }
+        (_, PatchMode::ReadOnly | PatchMode::Edit) => {
+            route_changes(tree, of, scope, desired_changes, cache)
+        }
+    };
     catch_unwind(AssertUnwindSafe(change)).unwrap_or_else(|_| Err(gave_up(of.0).into()))
 }
 
-fn change_unguarded(
+/// Routes what can be routed, then authors a patch for each other object and each that has one of ours already.
+fn route_or_author(
+    tree: FileTree<'_>,
+    of: (&FolderPath, &Render),
+    writable: &FolderPath,
+    desired_changes: &[DesiredChange],
+    cache: &mut Cache,
+) -> Result<Changed, BuildError> {
+    let scope = (writable, PatchMode::Author);
+    let (mut authored, mut routed) = (Vec::new(), Vec::new());
+    for desired in desired_changes {
+        match Author::new(tree, of, writable, desired, cache)? {
+            Some(author) if author.has_patch() => authored.push(desired),
+            Some(_) | None => routed.push(desired.clone()),
+        }
+    }
+    let mut changed = route_changes(tree, of, scope, &routed, cache)?;
+    let mut refused: BTreeMap<ObjectKey, Refusal> = changed.refused.drain(..).collect();
+    authored.extend(
+        routed
+            .iter()
+            .filter(|desired| refused.contains_key(&desired.object)),
+    );
+    authored.sort_by_key(|desired| &desired.object);
+    let mut files: Files = std::mem::take(&mut changed.files)
+        .into_iter()
+        .map(|(path, bytes)| (path, Some(bytes)))
+        .collect();
+    for desired in authored {
+        let overlay = Overlay::new(tree, &files);
+        let render = build_with(overlay.tree(), of.0, cache)?;
+        let of = (of.0, &render);
+        let author = Author::new(overlay.tree(), of, writable, desired, cache)?;
+        let more = match author
+            .map(|author| author.author(desired, cache))
+            .transpose()?
+            .flatten()
+        {
+            Some(more) => more,
+            None if refused.contains_key(&desired.object) => continue,
+            None => {
+                let plain = route_changes(
+                    overlay.tree(),
+                    of,
+                    scope,
+                    std::slice::from_ref(desired),
+                    cache,
+                )?;
+                if !plain.refused.is_empty() {
+                    refused.extend(plain.refused);
+                    continue;
+                }
+                plain
+                    .files
+                    .into_iter()
+                    .map(|(path, bytes)| (path, Some(bytes)))
+                    .collect()
+            }
+        };
+        refused.remove(&desired.object);
+        if !more.is_empty() {
+            changed
+                .landed
+                .push((desired.object.clone(), more.keys().cloned().collect()));
+        }
+        files.extend(more);
+    }
+    for (path, bytes) in files {
+        match bytes {
+            Some(bytes) => drop(changed.files.insert(path, bytes)),
+            None => drop(changed.removed.insert(path)),
+        }
+    }
+    changed.landed.sort();
+    changed.refused = refused.into_iter().collect();
+    Ok(changed)
+}
+
+/// Sends each difference to the existing input that supplies the value.
+fn route_changes(
     tree: FileTree<'_>,
     (root, render): (&FolderPath, &Render),
-    writable: &FolderPath,
+    scope: (&FolderPath, PatchMode),
     desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     // The order in which wishes come decides nothing.
     let mut desired_changes: Vec<DesiredChange> = desired_changes.to_vec();
     desired_changes.sort_by(|one, other| one.object.cmp(&other.object));
-    let mut router = Router::new(tree, root, writable, render, cache)?;
+    let mut router = Router::new(tree, root, scope, render, cache)?;
     let Routed {
         mut refused,
         expected,
@@ -131,6 +244,14 @@ fn change_unguarded(
         routes.remove(&index);
         refused.insert(index, refuse::disagreement(text::place(&edit, &text)));
     }
+    let readers = router
+        .graph
+        .folders()
+        .filter_map(|folder| router.graph.get(folder));
+    let patches = readers
+        .flat_map(|reader| &reader.patches)
+        .filter(|_| scope.1 == PatchMode::Edit);
+    let patch_files: BTreeSet<RepoPath> = patches.map(|patch| patch.path.clone()).collect();
     let mut trial = Trial {
         tree,
         root,
@@ -150,7 +271,18 @@ fn change_unguarded(
         for wish in stuck {
             desired_changes[wish].names_namespace = None;
         }
-        return change_render(tree, (root, render), writable, &desired_changes, cache);
+        return route_changes(tree, (root, render), scope, &desired_changes, cache);
+    }
+    for (index, refusal) in &mut refused {
+        // A patch of the root overrides a base, and a patch that other objects share.
+        let edits_patch = routes.get(index).is_some_and(|edits| {
+            edits
+                .iter()
+                .any(|edit| patch_files.contains(&edit.target.file))
+        });
+        if edits_patch || refusal.issue == Some(IssueKind::WriteEscapesScope) {
+            refuse::suggest(refusal, PatchMode::Author, scope.1);
+        }
     }
     let landed = routes
         .iter()
@@ -161,6 +293,7 @@ fn change_unguarded(
     });
     Ok(Changed {
         files: settled.files,
+        removed: BTreeSet::new(),
         landed: landed.collect(),
         refused: refused
             .into_iter()

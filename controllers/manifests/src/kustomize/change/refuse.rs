@@ -2,6 +2,16 @@
 
 use model::{Actor, FolderPath, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RepoPath};
 
+use crate::kustomize::PatchMode;
+
+/// Names in a remedy the setting that would lift the refusal, unless the target has it already.
+pub(super) fn suggest(refusal: &mut Refusal, needed: PatchMode, current: PatchMode) {
+    const SETTING: &str = "spec.kustomize.patches";
+    if current < needed && !refusal.remedy.contains(SETTING) {
+        refusal.remedy = format!("{}, or set {SETTING}: {needed:?}", refusal.remedy);
+    }
+}
+
 /// Refuses an object that no build makes.
 pub(super) fn not_rendered(kustomization: &RepoPath) -> Refusal {
     refusal(

@@ -16,7 +16,7 @@ use crate::kustomize::graph::Graph;
 use crate::kustomize::load::Loader;
 use crate::kustomize::node::{Content, FileId, Node, Site, Supplier};
 use crate::kustomize::read::Purpose;
-use crate::kustomize::{Render, Rendered};
+use crate::kustomize::{PatchMode, Render, Rendered};
 use crate::yaml::Step;
 
 /// Finds the inputs of one build.
@@ -25,6 +25,7 @@ pub(super) struct Router<'r> {
     pub(super) graph: Graph,
     pub(super) root: &'r FolderPath,
     pub(super) writable: &'r FolderPath,
+    pub(super) patches: PatchMode,
     render: &'r Render,
 }
 
@@ -58,7 +59,7 @@ impl<'r> Router<'r> {
     pub(super) fn new(
         tree: FileTree<'r>,
         root: &'r FolderPath,
-        writable: &'r FolderPath,
+        (writable, patches): (&'r FolderPath, PatchMode),
         render: &'r Render,
         cache: &'r mut Cache,
     ) -> Result<Self, ReadError> {
@@ -69,6 +70,7 @@ impl<'r> Router<'r> {
             graph,
             root,
             writable,
+            patches,
             render,
         })
     }
@@ -107,6 +109,30 @@ impl<'r> Router<'r> {
             Err(Stop::Refused(refusal)) => Ok(Err(refusal)),
             Err(Stop::Unreadable(error)) => Err(error),
         }
+    }
+
+    /// Returns the differences of an object that no input takes.
+    pub(super) fn unroutable<'d, 'n>(
+        &mut self,
+        at: usize,
+        deltas: &'d [Delta<'n>],
+    ) -> Result<Vec<&'d Delta<'n>>, ReadError> {
+        let object = &self.render.objects[at];
+        let mut route = Route {
+            source: self.source(object)?,
+            router: self,
+            object,
+            edits: Vec::new(),
+        };
+        let mut unroutable = Vec::new();
+        for delta in deltas {
+            match route.follow(delta) {
+                Ok(()) => {}
+                Err(Stop::Refused(_)) => unroutable.push(delta),
+                Err(Stop::Unreadable(error)) => return Err(error),
+            }
+        }
+        Ok(unroutable)
     }
 
     /// Returns the edit after which a document that is edited anyway names its namespace, or names none; nothing where
@@ -191,7 +217,7 @@ impl<'r> Router<'r> {
     }
 
     /// Returns the text of a file, where it is one.
-    fn text(&mut self, path: &RepoPath) -> Result<Option<String>, ReadError> {
+    pub(super) fn text(&mut self, path: &RepoPath) -> Result<Option<String>, ReadError> {
         let bytes = self.loader.bytes(path)?;
         Ok(bytes.and_then(|bytes| Some(crate::encoding::decode(&bytes)?.into_owned())))
     }
@@ -217,6 +243,9 @@ impl<'r> Router<'r> {
 impl Route<'_, '_> {
     fn follow(&mut self, delta: &Delta<'_>) -> Result<(), Stop> {
         let way = &delta.way[..];
+        if self.patched(delta)? {
+            return Ok(());
+        }
         if self.object.origin.generated {
             return self.generated(way, &delta.difference);
         }
@@ -435,7 +464,21 @@ impl Route<'_, '_> {
             at: self.origin().map_or(0, |origin| origin.at),
         };
         let at = self.router.location(site.unwrap_or(origin), way)?;
-        Ok(refuse::supplied(at, by).into())
+        let mut refusal = refuse::supplied(at, by);
+        if let Supplier::Patch(site) = supplier {
+            let is_editable =
+                self.router.is_writable(*site) && self.router.patches == PatchMode::ReadOnly;
+            refuse::suggest(
+                &mut refusal,
+                if is_editable {
+                    PatchMode::Edit
+                } else {
+                    PatchMode::Author
+                },
+                self.router.patches,
+            );
+        }
+        Ok(refusal.into())
     }
 
     /// Returns the value of YAML that starts at a place of a kustomization.

@@ -134,6 +134,20 @@ fn depth(written: &Written) -> (usize, &[Step]) {
 
 /// Says something at a way from a value; nothing where there is no such way.
 fn say(value: &mut Value, way: &[Step], part: &Part, says: &DesiredValue) -> Option<()> {
+    // A path that leads on through a string is one into an inline patch: its document, then a value of that.
+    let mut is_text =
+        |length: &usize| find(value, &way[..*length]).is_some_and(|found| found.is_string());
+    if let Some(length) = (1..way.len()).find(&mut is_text)
+        && let [Step::Item(document), inner @ ..] = &way[length..]
+    {
+        let text = find(value, &way[..length])?;
+        let mut values = yaml::values(text.as_str()?).ok()?;
+        say(values.get_mut(*document)?, inner, part, says)?;
+        *text = yaml::edit(text.as_str()?, &[(*document, &values[*document])])
+            .ok()?
+            .into();
+        return Some(());
+    }
     if let (DesiredValue::Nothing, Part::Whole) = (says, part) {
         let (last, above) = way.split_last()?;
         return remove(find(value, above)?, last);

@@ -57,6 +57,27 @@ pub enum Merged {
     Deleted,
 }
 
+/// Returns the merge keys of each list that a path leads through, or `None` if one of them has none.
+pub(crate) fn merge_keys(
+    api_version: &str,
+    kind: &str,
+    path: &[crate::yaml::Step],
+) -> Option<Vec<&'static [String]>> {
+    let mut shape = Shape::of_kind(api_version, kind);
+    let mut found = Vec::new();
+    for step in path {
+        shape = match (step, shape) {
+            (crate::yaml::Step::Key(key), _) => shape.and_then(|shape| shape.field(key)),
+            (crate::yaml::Step::Item(_), Some(Shape::Keyed { keys, element })) => {
+                found.push(keys);
+                element.map(Shape::Object)
+            }
+            (crate::yaml::Step::Item(_), _) => return None,
+        };
+    }
+    Some(found)
+}
+
 /// Says whether a patch takes the object away that it is for.
 pub(crate) fn is_delete(patch: &Node) -> bool {
     matches!(Directive::of_mapping(patch), Ok(Directive::Delete))

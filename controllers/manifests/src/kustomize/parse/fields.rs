@@ -3,18 +3,19 @@
 use model::{Actor, Location, RepoPath};
 
 use super::reader::{Field, Reader, as_text, is_null};
-use super::{Kustomization, entries, generator, patch};
+use super::{Kustomization, PatchField, entries, generator, patch};
 use crate::kustomize::issue::{Feature, Issue};
 use crate::yaml::{self, Document, Kind, Node};
 
 const API_VERSION: &str = "kustomize.config.k8s.io/v1beta1";
 const KIND: &str = "Kustomization";
+const COMPONENT_API_VERSION: &str = "kustomize.config.k8s.io/v1alpha1";
+const COMPONENT_KIND: &str = "Component";
 
 /// What kustomize knows and is not modelled: the fields, what they hold, and what takes their place, where something
 /// can.
-const UNMODELLED: [(&str, Shape, &str); 20] = [
+const UNMODELLED: [(&str, Shape, &str); 17] = [
     ("buildMetadata", Shape::List, ""),
-    ("components", Shape::List, ""),
     ("configurations", Shape::List, ""),
     ("crds", Shape::List, ""),
     ("generators", Shape::List, ""),
@@ -25,8 +26,6 @@ const UNMODELLED: [(&str, Shape, &str); 20] = [
     ("namePrefix", Shape::Text, ""),
     ("nameSuffix", Shape::Text, ""),
     ("openapi", Shape::Mapping, ""),
-    ("patchesJson6902", Shape::List, ""),
-    ("patchesStrategicMerge", Shape::List, "patches"),
     ("replacements", Shape::List, ""),
     ("secretGenerator", Shape::List, ""),
     ("sortOptions", Shape::Order, ""),
@@ -108,17 +107,29 @@ fn check_documents(reader: &mut Reader<'_>, documents: &[Document]) {
 fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
     let mut kustomization = Kustomization::default();
     let mut says_something = false;
-    let mut bases = Vec::new();
-    for field in reader.fields(Feature::Unparseable, &document.root, "") {
+    let (mut bases, mut patches) = (Vec::new(), Vec::new());
+    let fields = reader.fields(Feature::Unparseable, &document.root, "");
+    let is_component = fields
+        .iter()
+        .any(|field| field.name == "kind" && as_text(field.value) == Some(COMPONENT_KIND));
+    kustomization.is_component = is_component;
+    for field in fields {
         says_something |= counts(&field);
         match field.name {
+            "apiVersion" if is_component => fixed_text(reader, &field, COMPONENT_API_VERSION),
             "apiVersion" => fixed_text(reader, &field, API_VERSION),
-            "kind" => kind(reader, &field),
+            "kind" if is_component => {}
+            "kind" => fixed_text(reader, &field, KIND),
+            "components" => kustomization.components = reader.texts(&field),
             "metadata" => metadata(reader, &field),
             "namespace" => kustomization.namespace = reader.word(Feature::Unparseable, &field),
             "resources" => kustomization.resources = reader.texts(&field),
             "bases" => bases = reader.texts(&field),
-            "patches" => kustomization.patches = patch::read(reader, &field),
+            "patches" => patches.extend(patch::read(reader, &field, PatchField::Patches)),
+            "patchesStrategicMerge" => {
+                patches.extend(patch::read(reader, &field, PatchField::StrategicMerge));
+            }
+            "patchesJson6902" => patches.extend(patch::read(reader, &field, PatchField::Json6902)),
             "labels" => kustomization.labels = entries::labels(reader, &field),
             "commonLabels" => kustomization.common_labels = reader.pairs(&field),
             "commonAnnotations" => kustomization.common_annotations = reader.pairs(&field),
@@ -139,6 +150,8 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
         }
     }
     kustomization.resources.append(&mut bases);
+    patches.sort_by_key(|patch| patch.field);
+    kustomization.patches = patches;
     if !says_something {
         reader.report(
             Feature::Unparseable,
@@ -193,13 +206,6 @@ fn fixed_text<'a>(reader: &mut Reader<'a>, field: &Field<'a>, wanted: &str) {
             format!("write {}: {wanted}", field.name),
         );
     }
-}
-
-fn kind<'a>(reader: &mut Reader<'a>, field: &Field<'a>) {
-    if as_text(field.value) == Some("Component") {
-        return unmodelled(reader, field, "components", "");
-    }
-    fixed_text(reader, field, KIND);
 }
 
 /// Checks the metadata, which no build shows.

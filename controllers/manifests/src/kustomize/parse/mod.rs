@@ -15,7 +15,7 @@ mod reader;
 
 pub use entries::{ImageEntry, LabelEntry, ReplicaEntry};
 pub use generator::{ConfigMapEntry, GeneratorOptions};
-pub use patch::{PatchEntry, Target};
+pub use patch::{Inline, PatchEntry, PatchField, Target};
 
 pub(crate) use expression::Expression;
 pub(crate) use fields::parse;
@@ -46,7 +46,11 @@ pub struct Kustomization {
     pub namespace: Option<Located<String>>,
     /// `resources:` and what `bases:` adds to them.
     pub resources: Vec<Located<String>>,
-    /// `patches:`.
+    /// Whether its kind is `Component`.
+    pub is_component: bool,
+    /// `components:`.
+    pub components: Vec<Located<String>>,
+    /// The entries of `patchesStrategicMerge:`, `patches:` and `patchesJson6902:`, in that order.
     pub patches: Vec<PatchEntry>,
     /// `labels:`.
     pub labels: Vec<LabelEntry>,

@@ -4,17 +4,71 @@ use model::Actor;
 
 use super::Located;
 use super::expression::Expression;
-use super::reader::{Field, Reader, is_null};
+use super::reader::{Field, Reader, as_text, is_null};
 use crate::kustomize::issue::{Feature, Issue};
+use crate::kustomize::lines::offset;
 use crate::kustomize::selector::Selector;
+use crate::yaml::{self, Kind, Step, Style};
 
-/// An entry of `patches:` that names a file.
+/// An entry of a list of patches.
 #[derive(Debug, Clone)]
 pub struct PatchEntry {
-    /// The file.
+    /// The file; empty for an inline patch, which is located here.
     pub path: Located<String>,
+    /// The patch, if it is written in the kustomization.
+    pub inline: Option<Inline>,
     /// What it is for; without, the patch itself says.
     pub target: Option<Target>,
+    /// The list that has the entry.
+    pub field: PatchField,
+    /// Its position in that list.
+    pub index: usize,
+}
+
+/// The lists of patches, in the order in which they are applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PatchField {
+    /// The deprecated `patchesStrategicMerge:`.
+    StrategicMerge,
+    /// `patches:`.
+    Patches,
+    /// The deprecated `patchesJson6902:`, applied after the namespace, labels and annotations.
+    Json6902,
+}
+
+/// A patch that is written in the kustomization.
+#[derive(Debug, Clone)]
+pub struct Inline {
+    /// Its text with the indentation that it has there, so that offsets in it are offsets in the file.
+    pub(crate) text: String,
+    /// The offset and the line at which that text starts.
+    pub(crate) at: u32,
+    pub(crate) line: u32,
+}
+
+impl PatchField {
+    /// Returns the key of the list.
+    pub fn key(self) -> &'static str {
+        match self {
+            Self::StrategicMerge => "patchesStrategicMerge",
+            Self::Patches => "patches",
+            Self::Json6902 => "patchesJson6902",
+        }
+    }
+}
+
+impl PatchEntry {
+    /// Returns the path in the kustomization to the string that holds an inline patch.
+    pub(crate) fn inline_path(&self) -> Vec<Step> {
+        let mut path = vec![
+            Step::Key(self.field.key().to_owned()),
+            Step::Item(self.index),
+        ];
+        if self.field != PatchField::StrategicMerge {
+            path.push(Step::Key("patch".to_owned()));
+        }
+        path
+    }
 }
 
 /// Which objects a patch is for: those that match all that is given.
@@ -29,24 +83,60 @@ pub struct Target {
     pub(crate) annotations: Selector,
 }
 
-pub(super) fn read<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Vec<PatchEntry> {
+pub(super) fn read<'a>(
+    reader: &mut Reader<'a>,
+    field: &Field<'a>,
+    list: PatchField,
+) -> Vec<PatchEntry> {
     let items = reader.items(Feature::Unparseable, field);
-    items
+    let entries = items
         .iter()
-        .filter_map(|item| entry(reader, item))
-        .collect()
+        .enumerate()
+        .filter_map(|(index, item)| match list {
+            PatchField::StrategicMerge => strategic_merge(reader, item, index),
+            PatchField::Patches | PatchField::Json6902 => entry(reader, item, list, index),
+        });
+    entries.collect()
 }
 
-fn entry<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<PatchEntry> {
+/// Reads an entry of `patchesStrategicMerge:`, which is a path or the patch itself.
+fn strategic_merge<'a>(
+    reader: &mut Reader<'a>,
+    item: &Field<'a>,
+    index: usize,
+) -> Option<PatchEntry> {
+    let path = reader
+        .text(Feature::Unparseable, item)
+        .unwrap_or_else(|| reader.located(item.value, String::new()));
+    let field = PatchField::StrategicMerge;
+    if path.value.contains(": ") || path.value.contains('\n') {
+        return inline_entry(reader, item, None, field, index);
+    }
+    Some(PatchEntry {
+        path,
+        inline: None,
+        target: None,
+        field,
+        index,
+    })
+}
+
+fn entry<'a>(
+    reader: &mut Reader<'a>,
+    item: &Field<'a>,
+    list: PatchField,
+    index: usize,
+) -> Option<PatchEntry> {
     let (mut path, mut inline, mut target) = (None, None, None);
     let issues_before = reader.issues.len();
     for field in reader.fields(Feature::Unparseable, item.value, &item.way) {
         match field.name {
             "path" => path = reader.word(Feature::Unparseable, &field),
             "patch" => {
-                inline = reader
-                    .text(Feature::Unparseable, &field)
-                    .filter(|text| !text.value.trim().is_empty());
+                let text = reader.text(Feature::Unparseable, &field);
+                inline = text
+                    .filter(|text| !text.value.trim().is_empty())
+                    .map(|_| field);
             }
             "target" if is_null(field.value) => {}
             "target" => target = Some(self::target(reader, &field)),
@@ -55,7 +145,15 @@ fn entry<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<PatchEntry> {
         }
     }
     match (path, inline) {
-        (Some(path), None) => return Some(PatchEntry { path, target }),
+        (Some(path), None) => {
+            return Some(PatchEntry {
+                path,
+                inline: None,
+                target,
+                field: list,
+                index,
+            });
+        }
         (Some(_), Some(_)) => reader.report(
             Feature::Unparseable,
             item.value,
@@ -66,7 +164,7 @@ fn entry<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<PatchEntry> {
             ),
             "take one of them out",
         ),
-        (None, Some(_)) => inline_patch(reader, item),
+        (None, Some(patch)) => return inline_entry(reader, &patch, target, list, index),
         (None, None) if reader.issues.len() > issues_before => {}
         (None, None) => reader.report(
             Feature::Unparseable,
@@ -79,17 +177,76 @@ fn entry<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<PatchEntry> {
     None
 }
 
-fn inline_patch<'a>(reader: &mut Reader<'a>, item: &Field<'a>) {
-    let at = reader.location(item.value, &format!("{}.patch", item.way));
-    reader.issues.push(Issue {
-        actor: Actor::Nobody,
-        ..Issue::of_author(
-            Feature::PatchesInline,
-            at,
-            "a patch in the kustomization itself is not understood yet",
-            "move the patch to a file and name that as path",
+fn inline_entry<'a>(
+    reader: &mut Reader<'a>,
+    patch: &Field<'a>,
+    target: Option<Target>,
+    field: PatchField,
+    index: usize,
+) -> Option<PatchEntry> {
+    let inline = locate(reader, patch.value, field);
+    if inline.is_none() {
+        let at = reader.location(patch.value, &patch.way);
+        reader.issues.push(Issue {
+            actor: Actor::Nobody,
+            ..Issue::of_author(
+                Feature::PatchesInline,
+                at,
+                "an inline patch that is folded or has escapes is not supported",
+                "write it as a literal block (patch: |-), or move it to a file",
+            )
+        });
+    }
+    let path = reader.located(patch.value, String::new());
+    Some(PatchEntry {
+        path,
+        inline: Some(inline?),
+        target,
+        field,
+        index,
+    })
+}
+
+/// Finds the text of an inline patch in the file. Returns `None` unless it means the same there as when decoded.
+fn locate(reader: &Reader<'_>, node: &yaml::Node, field: PatchField) -> Option<Inline> {
+    let decoded = as_text(node)?;
+    let decoded = if field == PatchField::Patches {
+        decoded.trim()
+    } else {
+        decoded
+    };
+    let written = reader.body.get(node.start..node.end)?;
+    let (start, text) = if matches!(
+        node.kind,
+        Kind::Scalar {
+            style: Style::Literal,
+            ..
+        }
+    ) {
+        let start = written.find('\n')? + 1;
+        let lines = &written[start..];
+        let first = lines.lines().find(|line| !line.trim().is_empty())?;
+        let indent = &first[..first.len() - first.trim_start().len()];
+        // A document separator counts only at the start of a line.
+        let lines = lines
+            .split_inclusive('\n')
+            .map(|line| match line.strip_prefix(indent) {
+                Some(rest) if rest.trim_end() == "---" => format!("---{indent}{}", &rest[3..]),
+                Some(_) | None => line.to_owned(),
+            });
+        let end = if decoded.ends_with('\n') { "\n" } else { "" };
+        (
+            start,
+            format!("{}{end}", lines.collect::<String>().trim_end()),
         )
-    });
+    } else {
+        (written.find(decoded)?, decoded.to_owned())
+    };
+    (yaml::values(&text).ok() == yaml::values(decoded).ok()).then(|| Inline {
+        text,
+        at: reader.at(node) + offset(start),
+        line: reader.line(node) + offset(written[..start].matches('\n').count()),
+    })
 }
 
 /// Refuses options that are switched on.

@@ -14,6 +14,7 @@ use crate::yaml::{Entry, Kind, Node};
 pub(super) struct Reader<'a> {
     pub(super) path: &'a RepoPath,
     pub(super) issues: Vec<Issue>,
+    pub(super) body: &'a str,
     lines: LineIndex,
     /// The bytes before the text that positions count in.
     before: usize,
@@ -31,12 +32,13 @@ pub(super) struct Field<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(path: &'a RepoPath, body: &str, before: usize, root: &'a Node) -> Self {
+    pub(super) fn new(path: &'a RepoPath, body: &'a str, before: usize, root: &'a Node) -> Self {
         let mut anchors = HashMap::new();
         let twice = collect_anchors(root, &mut anchors);
         let mut reader = Self {
             path,
             issues: Vec::new(),
+            body,
             lines: LineIndex::new(body),
             before,
             anchors,

@@ -85,14 +85,21 @@ fn patch(
 
 /// Returns what the patches of a kustomization know an object by, the latest first: what it was called before the
 /// kustomization changes its namespace (DP-6).
-fn known<'o>(object: &'o Rendered, reader: &Reader) -> impl Iterator<Item = &'o Id> {
+pub(in crate::kustomize) fn known<'o>(
+    object: &'o Rendered,
+    reader: &Reader,
+) -> impl Iterator<Item = &'o Id> {
     let has_namespace = reader.kustomization.namespace.is_some();
     let now = (!has_namespace).then_some(&object.id);
     now.into_iter().chain(object.previous.iter().rev())
 }
 
 /// Returns what those patches know an object by and no other one.
-fn alone<'o>(object: &'o Rendered, render: &Render, reader: &Reader) -> Option<&'o Id> {
+pub(in crate::kustomize) fn alone<'o>(
+    object: &'o Rendered,
+    render: &Render,
+    reader: &Reader,
+) -> Option<&'o Id> {
     known(object, reader).find(|id| {
         let mut others = render.objects.iter().filter(|other| other.id != object.id);
         !others.any(|other| known(other, reader).any(|known| known == *id))

@@ -23,6 +23,9 @@ mod rewrite;
 #[cfg(test)]
 mod tests;
 
+pub(super) use inherited::{alone, known};
+pub(super) use patch::file_name;
+
 use std::collections::BTreeMap;
 
 use model::{Refusal, RepoPath};

@@ -6,7 +6,7 @@ use model::files::ReadError;
 use model::{FileTree, FolderPath, Location, RepoPath};
 use serde_json::Value;
 
-use super::entries::{PATCHES, REPLICAS, without};
+use super::entries::{REPLICAS, without};
 use super::rewrite::Rewrite;
 use super::{Attempt, refuse};
 use crate::kustomize::graph::{Graph, Reader, Resource};
@@ -116,19 +116,23 @@ fn counts(reader: &Reader, gone: &[&Rendered], kept: &[&Rendered]) -> Vec<Orphan
 
 /// Finds patches for objects that go. A target that selects nothing is no fault.
 fn patches(reader: &Reader, gone: &[&Rendered], kept: &[&Rendered]) -> Vec<Orphan> {
-    let entries = reader.patches.iter().zip(&reader.kustomization.patches);
+    let entries = reader.patches.iter();
     let is_known = |objects: &[&Rendered], id: &Id| {
         let mut objects = objects.iter();
         objects.any(|object| object.previous.contains(id) || object.id == *id)
     };
     let is_orphan = |id: &Id| is_known(gone, id) && !is_known(kept, id);
-    let entries = entries.filter(|(patch, _)| {
+    let entries = entries.filter(|patch| {
         let mut manifests = patch.manifests.list.iter();
-        patch.target.is_none() && manifests.any(|it| is_orphan(&Id::of(&it.node)))
+        patch.entry.target.is_none() && manifests.any(|it| is_orphan(&Id::of(&it.node)))
     });
     entries
-        .map(|(patch, entry)| Orphan {
-            at: refuse::place(&reader.path, Some(entry.path.line), Some(PATCHES)),
+        .map(|patch| Orphan {
+            at: refuse::place(
+                &reader.path,
+                Some(patch.entry.path.line),
+                Some(patch.entry.field.key()),
+            ),
             entry: Entry::Patch(patch.path.clone()),
         })
         .collect()

@@ -39,7 +39,7 @@ pub(super) fn authored(id: &Id) -> String {
 
 /// Names the file of a patch: after the kind and the name of its object, with its namespace and group as far as the
 /// name could be that of another object's patch otherwise (D55, DP-8). Nothing where no file system holds the name.
-pub(super) fn file_name(id: &Id, others: &[&Id]) -> Option<String> {
+pub(in crate::kustomize) fn file_name(id: &Id, others: &[&Id]) -> Option<String> {
     let taken: Vec<String> = others.iter().flat_map(|other| names(other)).collect();
     let names = names(id);
     let free = names.iter().find(|name| !taken.contains(name));

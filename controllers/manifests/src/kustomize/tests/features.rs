@@ -8,7 +8,6 @@ use super::*;
 fn a4_2_every_field_that_is_not_modelled_is_refused_by_its_own_name() {
     for (field, value) in [
         ("buildMetadata", "[originAnnotations]"),
-        ("components", "[../c]"),
         ("configurations", "[c.yaml]"),
         ("crds", "[c.json]"),
         ("generators", "[g.yaml]"),
@@ -19,8 +18,6 @@ fn a4_2_every_field_that_is_not_modelled_is_refused_by_its_own_name() {
         ("namePrefix", "x-"),
         ("nameSuffix", "-x"),
         ("openapi", "{path: x.json}"),
-        ("patchesJson6902", "[{path: p.yaml}]"),
-        ("patchesStrategicMerge", "[p.yaml]"),
         ("replacements", "[{path: r.yaml}]"),
         ("secretGenerator", "[{name: s}]"),
         ("sortOptions", "{order: fifo}"),
@@ -110,7 +107,7 @@ fn a4_2_entries_without_a_meaning_are_refused() {
             "labels: [{pairs: {a: b}, fields: [{path: x}]}]",
             "labels.fields",
         ),
-        ("patches: [{patch: '{}'}]", "patches-inline"),
+        (r#"patches: [{patch: "a:\tb"}]"#, "patches-inline"),
         ("patches: [{patch: x, path: r.yaml}]", "unparseable"),
         ("patches: [{}]", "unparseable"),
         (
@@ -143,7 +140,7 @@ fn a4_2_entries_without_a_meaning_are_refused() {
 }
 
 #[test]
-fn a4_2_a_list_of_operations_is_refused_as_one() {
+fn a4_2_operations_that_rename_an_object_are_refused() {
     let files = |patch| {
         [
             (
@@ -154,11 +151,10 @@ fn a4_2_a_list_of_operations_is_refused_as_one() {
             ("app/p.yaml", patch),
         ]
     };
-    let operations = "- op: add\n  path: /data/x\n  value: y\n";
+    let operations = "- op: replace\n  path: /metadata/name\n  value: renamed\n";
     let issues = refused(&files(operations), "app");
     assert_eq!(told(&issues), ["patches-json6902 app/p.yaml:1"]);
-    let json = "[{\"op\": \"remove\", \"path\": \"/data\"}]";
-    assert_eq!(refused(&files(json), "app")[0].actor, Actor::Nobody);
+    assert_eq!(issues[0].actor, Actor::Nobody);
     assert_eq!(objects(&files(CONFIG_MAP)).len(), 1);
 }
 

@@ -11,7 +11,9 @@ mod batches;
 mod encrypted;
 mod namespaces;
 mod nested;
+mod patches;
 mod spelling;
+mod unread;
 
 use crate::support::{Bed, id};
 use manifests::Intent;

@@ -83,11 +83,11 @@ fn entries() -> Vec<Row> {
         Row::folder(IssueKind::UnsupportedKustomize, "a kustomization")
             .given(put(
                 "apps/kustomization.yaml",
-                "resources: []\ncomponents: [../c]\n",
+                "resources: []\nvars: [{name: X}]\n",
             ))
             .at("apps/kustomization.yaml")
-            .line("components")
-            .field("components")
+            .line("vars")
+            .field("vars")
             .repaired(remove("apps/kustomization.yaml")),
     ]
 }

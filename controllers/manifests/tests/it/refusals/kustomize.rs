@@ -76,7 +76,6 @@ pub(crate) fn part(
 fn fields() -> Vec<Row> {
     [
         ("buildMetadata", "[originAnnotations]", "[]"),
-        ("components", "[../c]", "[]"),
         ("configurations", "[c.yaml]", "[]"),
         ("crds", "[c.json]", "[]"),
         ("generators", "[g.yaml]", "[]"),
@@ -87,8 +86,6 @@ fn fields() -> Vec<Row> {
         ("namePrefix", "x-", "''"),
         ("nameSuffix", "-x", "''"),
         ("openapi", "{path: x.json}", "{}"),
-        ("patchesJson6902", "[{path: p.yaml}]", "[]"),
-        ("patchesStrategicMerge", "[p.yaml]", "[]"),
         ("replacements", "[{path: r.yaml}]", "[]"),
         ("secretGenerator", "[{name: s}]", "[]"),
         ("sortOptions", "{order: fifo}", ""),
@@ -131,13 +128,6 @@ fn kustomizations() -> Vec<Row> {
             "unparseable",
             "another kind than a kustomization",
             ("kind: ConfigMap", "kind: Kustomization"),
-            "kind",
-            "kind",
-        ),
-        part(
-            "components",
-            "a component",
-            ("kind: Component", "kind: Kustomization"),
             "kind",
             "kind",
         ),
@@ -316,20 +306,7 @@ fn entries() -> Vec<Row> {
 
 /// Documents in and beside the build.
 fn documents() -> Vec<Row> {
-    let other = OTHER.replace("  name: other", "  name: other # again\n  namespace: demo");
     vec![
-        Row::folder(
-            IssueKind::DuplicateIdentity,
-            "an object of the build in a document beside it",
-        )
-        .given(move |bed| {
-            root("")(bed);
-            bed.put("apps/unlisted.yaml", &other);
-        })
-        .at("apps/unlisted.yaml")
-        .line("# again")
-        .field("metadata.name")
-        .repaired(|bed| bed.remove("apps/unlisted.yaml")),
         Row::folder(
             IssueKind::DuplicateIdentity,
             "an object that two builds make of two documents",

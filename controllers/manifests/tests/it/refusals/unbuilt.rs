@@ -13,7 +13,7 @@ pub(crate) fn rows() -> Vec<Row> {
 
 /// Entries that lead somewhere else, or nowhere.
 fn references() -> Vec<Row> {
-    const OPERATIONS: &str = "# first\n- op: remove\n  path: /data\n";
+    const OPERATIONS: &str = "# first\n- op: replace\n  path: /metadata/name\n  value: renamed\n";
     const PATCH: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: other}\n";
     let listed = |feature, reason, entry: &'static str, line| {
         let text = format!("bases: []\nresources:\n- {entry}\n");
@@ -90,12 +90,12 @@ fn references() -> Vec<Row> {
         ),
         part(
             "patches-inline",
-            "a patch in the kustomization itself",
+            "an inline patch with escapes",
             (
-                "patches:\n- patch: '{}'",
+                "patches:\n- patch: \"a:\\tb\"",
                 "patches:\n- patch: ''\n  path: other.yaml",
             ),
-            "patch: '{}'",
+            "- patch:",
             "patches[0].patch",
         ),
         part(
@@ -115,13 +115,13 @@ fn references() -> Vec<Row> {
             "options",
             "patches[0].options.allowNameChange",
         ),
-        refused("patches-json6902", "a patch that is a list of operations")
+        refused("patches-json6902", "operations that rename an object")
             .given(|bed| {
                 root("patches:\n- path: p.yaml\n  target: {kind: ConfigMap}")(bed);
                 bed.put("apps/p.yaml", OPERATIONS);
             })
             .at("apps/p.yaml")
-            .line("# first")
+            .line("op: replace")
             .repaired(files([("apps/p.yaml", PATCH)])),
     ]
 }
@@ -184,17 +184,14 @@ fn builds() -> Vec<Row> {
             .line("apiVersion")
             .field("metadata.name")
             .repaired(|bed| bed.put("apps/x.yaml", &OTHER.replace("other", "x"))),
-        refused("components", "a base elsewhere that is refused")
+        refused("vars", "a base elsewhere that is refused")
             .given(|bed| {
                 root("- ../base")(bed);
-                bed.put(
-                    "base/kustomization.yaml",
-                    "components: [x]\nresources: []\n",
-                );
+                bed.put("base/kustomization.yaml", "vars: [x]\nresources: []\n");
             })
             .at("base/kustomization.yaml")
-            .line("components")
-            .field("components")
+            .line("vars")
+            .field("vars")
             .repaired(files([("base/kustomization.yaml", "resources: []\n")])),
     ]
 }

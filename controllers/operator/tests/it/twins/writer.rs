@@ -254,6 +254,7 @@ fn config(at: usize, policy: &Policy) -> TargetConfig {
         serialize_namespace: policy.serialize_namespace,
         source_namespaces: std::collections::BTreeSet::new(),
         placement: policy.placement.clone(),
+        kustomize: policy.kustomize,
         wording: branch::commit_message::MessageTemplates::default(),
         encryption: None,
         suspended: false,

@@ -1,0 +1,25 @@
+//! What a target allows to be written in a kustomize folder, beyond documents and entries.
+
+use serde::{Deserialize, Serialize};
+
+/// The settings of `spec.kustomize`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct WriteOptions {
+    /// Whether patches are written.
+    pub patches: PatchMode,
+    /// Whether a file is written although several builds outside the folder change with it.
+    pub edit_shared_files: bool,
+}
+
+/// How far live changes may go into patches.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum PatchMode {
+    /// A value that a patch supplies is refused.
+    #[default]
+    ReadOnly,
+    /// Such a value is edited in the patch.
+    Edit,
+    /// In addition, a value that the folder does not own is overridden by a patch.
+    Author,
+}
