@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn e6_a_carriage_return_alone_ends_no_line() {
+    fn a_carriage_return_alone_ends_no_line() {
         let files = FilesInMemory::from_iter([(path("a.env"), *b"A=1\nB=2\n")]);
         let edit = FileEdit {
             path: path("a.env"),
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn e6_a_file_that_ends_in_a_carriage_return_has_no_last_line_break() {
+    fn a_file_that_ends_in_a_carriage_return_has_no_last_line_break() {
         assert_eq!(
             hunks("a: 1\r", "a: 2\n"),
             "@@ -1 +1 @@\n-a: 1\r\n\\ No newline at end of file\n+a: 2\n"
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn e6_a_preview_names_what_comes_and_what_goes() {
+    fn a_preview_names_what_comes_and_what_goes() {
         let files = FilesInMemory::from_iter([(path("old.yaml"), *b"a: 1\n")]);
         let edits = [
             FileEdit {

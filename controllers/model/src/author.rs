@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn d31_no_name_can_break_the_commit_header() {
+    fn no_name_can_break_the_commit_header() {
         let evil = actor("mallory> 0 +0000\ncommitter x <y", None, None);
         assert!(!evil.name.contains(['<', '>', '\n']), "{evil:?}");
         assert_eq!(Signature::cleaned(" .,:;\"' ", "").name, "unknown");
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn d31_every_text_becomes_a_name_and_an_address_that_git_takes() {
+    fn every_text_becomes_a_name_and_an_address_that_git_takes() {
         let long = "é".repeat(300);
         for (name, email, expected) in [
             ("Alice <root>", "<a@b.io>", ("Alice root", "a@b.io")),
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn d31_whatever_a_username_is_its_author_is_legal_and_has_an_address() {
+    fn whatever_a_username_is_its_author_is_legal_and_has_an_address() {
         for username in [
             "<>",
             "\n",

@@ -223,7 +223,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn b089_an_entry_that_would_protect_nothing_is_found() {
+    fn an_entry_that_would_protect_nothing_is_found() {
         let wrong = ["v1/configmaps", "core/configmaps", "widgets.example.com"];
         assert_eq!(Sensitivity::parse(wrong).unwrap_err(), wrong);
         let sensitivity =

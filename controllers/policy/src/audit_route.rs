@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn d15_a_default_that_is_too_long_says_what_to_set() {
+    fn a_default_that_is_too_long_says_what_to_set() {
         let long = key("ns", &"n".repeat(252));
         let error = AuditRoute::of(&long, None).unwrap_err();
         assert_eq!(error.length, 255);

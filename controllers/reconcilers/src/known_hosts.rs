@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn b027_without_any_host_key_only_the_flag_lets_a_session_begin() {
+    fn without_any_host_key_only_the_flag_lets_a_session_begin() {
         let mut settings = crate::fixtures::settings();
         for (default, named) in [
             (None, "--default-known-hosts-configmap"),

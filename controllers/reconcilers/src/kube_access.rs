@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn b031_the_proxy_of_the_environment_is_not_for_clusters() {
+    fn the_proxy_of_the_environment_is_not_for_clusters() {
         for proxy in [
             "http://proxy.example.com:3128",
             "socks5://p:1",

@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn b020_a_server_that_names_a_time_is_left_alone_until_then() {
+    fn a_server_that_names_a_time_is_left_alone_until_then() {
         let due =
             |stamp, asked, now| is_due(&asked_for_patience(0), stamp, asked, now, STEADY, FIRST);
         assert!(!due("a", false, 590_000));

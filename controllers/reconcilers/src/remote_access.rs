@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn b020_a_time_that_a_server_names_is_kept_and_told() {
+    fn a_time_that_a_server_names_is_kept_and_told() {
         let failed = |wait: Option<u64>| {
             let retry_after = wait.map(Duration::from_secs);
             let words = "too many requests".to_owned();

@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn b013_a_server_that_repeats_our_credential_is_not_repeated() {
+    fn a_server_that_repeats_our_credential_is_not_repeated() {
         let redactor = basic("s@3/cr+et-7");
         let cases = [
             ("denied for s@3/cr+et-7", "denied for ***"),

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn b013_what_looks_like_a_credential_is_hidden() {
+    fn what_looks_like_a_credential_is_hidden() {
         let cases = [
             (
                 "remote: push to https://bot:p@ss:word@git.test/x?y=1 first",

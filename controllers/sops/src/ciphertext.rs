@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn d22_a_value_is_bound_to_its_key_its_place_and_every_byte() {
+    fn a_value_is_bound_to_its_key_its_place_and_every_byte() {
         let mut random = counting();
         let encrypted = encrypt(
             &key(),
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn d22_every_type_comes_back_and_an_empty_text_stays_empty() {
+    fn every_type_comes_back_and_an_empty_text_stays_empty() {
         let mut random = counting();
         for value in [
             Scalar::text("x"),
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn d22_a_source_that_repeats_itself_does_not_repeat_a_vector() {
+    fn a_source_that_repeats_itself_does_not_repeat_a_vector() {
         let vector = |text: &str, place: &str| {
             let mut zeros = |bytes: &mut [u8]| bytes.fill(0);
             let encrypted = encrypt(&key(), &Scalar::text(text), place, &mut zeros);

@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn d22c_a_fingerprint_tells_the_same_from_everything_else() {
+    fn a_fingerprint_tells_the_same_from_everything_else() {
         let key = FingerprintKey::new(&[1; 32]).unwrap();
         let object = json!({"a": 1.0, "b": {"c": "x", "d": [true, null]}});
         let other = json!({"a": 1, "b": {"c": "y", "d": [true, null]}});
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn d22c_each_fingerprint_has_a_new_salt() {
+    fn each_fingerprint_has_a_new_salt() {
         let key = FingerprintKey::new(&[1; 32]).unwrap();
         let (here, object) = (id("a"), Map::new());
         let covered = Covered {

@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn d22b_a_block_that_somebody_else_must_open_is_refused_by_name() {
+    fn a_block_that_somebody_else_must_open_is_refused_by_name() {
         for (extra, message) in [
             (
                 json!({"kms": [{"arn": "x"}]}),

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d22_plaintext_is_not_shown() {
+    fn plaintext_is_not_shown() {
         let plaintext = Plaintext::new(json!({"data": "hunter2"}).as_object().unwrap().clone());
         assert!(!format!("{plaintext:?}").contains("hunter2"));
     }

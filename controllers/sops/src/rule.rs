@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn d22a_a_rule_is_matched_with_every_key_on_the_way() {
+    fn a_rule_is_matched_with_every_key_on_the_way() {
         for (fields, path, encrypted) in [
             (
                 json!({"encrypted_regex": "^(data|stringData)$"}),
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn d22a_a_new_document_of_another_type_encrypts_all_but_its_identity() {
+    fn a_new_document_of_another_type_encrypts_all_but_its_identity() {
         let object = map(
             json!({"apiVersion": "v1", "kind": "Vault", "metadata": {"name": "a"}, "spec": {"kind": "x"}, "top.level": 1}),
         );
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn d22a_a_key_that_no_rule_can_tell_from_metadata_is_refused_by_name() {
+    fn a_key_that_no_rule_can_tell_from_metadata_is_refused_by_name() {
         for key in RESERVED_KEYS {
             let object = map(
                 json!({"apiVersion": "v1", "kind": "Vault", "metadata": {"name": "a"}, (key): 1}),
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn d22b_a_rule_that_leaves_a_value_clear_or_hides_the_identity_is_refused_by_name() {
+    fn a_rule_that_leaves_a_value_clear_or_hides_the_identity_is_refused_by_name() {
         let object = map(json!({
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"},
             "data": {"a": "x", "b": "y", "empty": "", "none": null}
@@ -436,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn d22b_a_rule_that_cannot_be_followed_is_refused_by_name() {
+    fn a_rule_that_cannot_be_followed_is_refused_by_name() {
         for (fields, message) in [
             (
                 json!({"encrypted_regex": "a", "encrypted_suffix": "b"}),

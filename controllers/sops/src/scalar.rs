@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn d22_plain_scalars_mean_what_the_real_tool_takes_them_for() {
+    fn plain_scalars_mean_what_the_real_tool_takes_them_for() {
         for (text, expected) in [
             ("", "null"),
             ("~", "null"),

@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn ed_8_items_are_matched_by_value_then_by_key() {
+    fn items_are_matched_by_value_then_by_key() {
         use Step::{Delete, Insert, Keep};
         assert_eq!(
             steps(json!(["b", "c"]), json!(["a", "b", "c"])),
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn ed_8_an_item_that_turns_into_something_else_leaves_those_behind_it_in_place() {
+    fn an_item_that_turns_into_something_else_leaves_those_behind_it_in_place() {
         let old = json!([{"name": "a", "weight": 1}, {"name": "b", "weight": 1}]);
         let new = json!(["text", {"name": "b", "weight": 2}]);
         let steps = steps(old, new);
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn ed_8_items_without_a_key_are_found_again_where_they_moved() {
+    fn items_without_a_key_are_found_again_where_they_moved() {
         let found =
             |old: Value, new: Value| counterparts(old.as_array().unwrap(), new.as_array().unwrap());
         let (a, b, c) = (

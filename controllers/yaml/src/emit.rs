@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn ed_9_a_new_document_has_the_canonical_order_and_indentation() {
+    fn a_new_document_has_the_canonical_order_and_indentation() {
         let text = emit(json!({
             "spec": {"template": {"containers": [{"name": "a", "image": "b", "args": ["-x", "1"]}]}, "empty": {}, "none": []},
             "kind": "Deployment", "apiVersion": "apps/v1",
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn st_3_text_of_several_lines_is_a_block_that_reads_back() {
+    fn text_of_several_lines_is_a_block_that_reads_back() {
         let text = emit(json!({"data": {
             "a": "one\ntwo\n", "b": "one\ntwo", "c": "one\n\n", "d": "  x\ny\n", "e": "x \ny\n", "f": "\n", "g": "a\r\nb",
         }}));

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn b042_folded_text_keeps_the_breaks_of_what_stays() {
+    fn folded_text_keeps_the_breaks_of_what_stays() {
         let body = "  one\n  two\n  three\n\n  four\n\n\n  five\n";
         for (text, expected) in [
             (

@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn md_5_a_document_is_appended_with_one_separator() {
+    fn a_document_is_appended_with_one_separator() {
         assert_eq!(append("a: 1\n", "b: 2\n").unwrap(), "a: 1\n---\nb: 2\n");
         assert_eq!(append("a: 1", "b: 2\n").unwrap(), "a: 1\n---\nb: 2\n");
         assert_eq!(
@@ -164,12 +164,12 @@ mod tests {
     }
 
     #[test]
-    fn md_5_a_text_whose_last_value_would_change_takes_no_document() {
+    fn a_text_whose_last_value_would_change_takes_no_document() {
         assert!(append("a: |\n  x", "b: 2\n").is_err());
     }
 
     #[test]
-    fn dl_5_a_header_alone_keeps_the_mark_and_the_line_ends() {
+    fn a_header_alone_keeps_the_mark_and_the_line_ends() {
         assert_eq!(
             only_header("\u{feff}# a\r\n---\r\nb: 1"),
             "\u{feff}# a\r\n\r\n"
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn dl_5_the_header_of_a_file_outlives_its_first_document() {
+    fn the_header_of_a_file_outlives_its_first_document() {
         let text = "# licence\n\n# about a\na: 1\n\n---\nb: 2\n";
         for eol in ["\n", "\r\n"] {
             let after = remove(&text.replace('\n', eol), &[0]).unwrap();
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn dl_5_the_other_documents_keep_their_bytes() {
+    fn the_other_documents_keep_their_bytes() {
         let text = "# head\na: 1\n---\n# two\nb: 2\n--- # odd\nc: 3\n";
         assert_eq!(
             remove(text, &[0]).unwrap(),

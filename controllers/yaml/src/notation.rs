@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn b048_a_number_follows_the_notation_before_it() {
+    fn a_number_follows_the_notation_before_it() {
         for (before, number, expected) in [
             ("0644", 0o600, "0600"),
             ("0644", 0o7, "0007"),

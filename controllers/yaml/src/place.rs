@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn e5_every_field_has_the_line_that_says_it() {
+    fn every_field_has_the_line_that_says_it() {
         let text = "# head\na: 1\nlist:\n- x # first\n-\n  name: n\n  map: {k: v,\n    l: w}\ndot.ted:\n  deep: 1\n---\na: &x\n  b: 2\nc: *x\na: 3";
         let places = FieldLines::read(text).unwrap();
         let line = |content: &str| {

@@ -164,7 +164,7 @@ fn numbers(recovered: &Recovered) -> Vec<u64> {
 }
 
 #[test]
-fn d33_what_is_not_settled_comes_back_with_its_author_and_only_that() {
+fn what_is_not_settled_comes_back_with_its_author_and_only_that() {
     let all = some(4);
     let (scene, mut journal) = Scene::with(&all);
     let first = send(&mut journal, '1', [1, 2]);
@@ -185,7 +185,7 @@ fn d33_what_is_not_settled_comes_back_with_its_author_and_only_that() {
 }
 
 #[test]
-fn d33_a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
+fn a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
     let (scene, mut journal) = Scene::with(&some(5));
     let ends: Vec<usize> = frame::read(&scene.bytes())
         .frames
@@ -223,7 +223,7 @@ fn d33_a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
     #[test]
-    fn d33_damage_is_told_and_costs_nothing_that_is_whole(
+    fn damage_is_told_and_costs_nothing_that_is_whole(
         at in any::<prop::sample::Index>(),
         noise in proptest::collection::vec(1_u8.., 1..200),
     ) {
@@ -255,7 +255,7 @@ proptest! {
 }
 
 #[test]
-fn d33_a_secret_is_kept_encrypted_and_opens_with_its_key_only() {
+fn a_secret_is_kept_encrypted_and_opens_with_its_key_only() {
     let secret = delivery("Secret", "db", "b3JjaGlkLW9yY2hpZA==", "alice");
     let (mut scene, journal) = Scene::with(std::slice::from_ref(&secret));
     drop(journal);
@@ -298,7 +298,7 @@ fn d33_a_secret_is_kept_encrypted_and_opens_with_its_key_only() {
 }
 
 #[test]
-fn d33_no_number_is_given_twice_also_of_what_was_sent_and_not_written_down() {
+fn no_number_is_given_twice_also_of_what_was_sent_and_not_written_down() {
     let (scene, mut journal) = Scene::with(&some(1));
     // The second change was accepted without being written down, and sent along with the first.
     send(&mut journal, 'a', [1, 2]);
@@ -312,7 +312,7 @@ fn d33_no_number_is_given_twice_also_of_what_was_sent_and_not_written_down() {
 }
 
 #[test]
-fn d33_a_journal_that_cannot_be_read_is_put_aside_and_not_written_over() {
+fn a_journal_that_cannot_be_read_is_put_aside_and_not_written_over() {
     let (scene, journal) = Scene::with(&some(2));
     drop(journal);
     let kept = scene.bytes();
@@ -335,7 +335,7 @@ fn d33_a_journal_that_cannot_be_read_is_put_aside_and_not_written_over() {
 }
 
 #[test]
-fn d33_a_journal_has_one_writer_and_the_next_waits_for_it() {
+fn a_journal_has_one_writer_and_the_next_waits_for_it() {
     let (scene, mut first) = Scene::with(&some(1));
     let (reported, hears) = std::sync::mpsc::channel();
     std::thread::scope(|threads| {
@@ -353,7 +353,7 @@ fn d33_a_journal_has_one_writer_and_the_next_waits_for_it() {
 }
 
 #[test]
-fn d33_who_waits_for_a_lock_that_is_removed_waits_for_the_one_in_its_place() {
+fn who_waits_for_a_lock_that_is_removed_waits_for_the_one_in_its_place() {
     let (scene, mut first) = Scene::with(&some(1));
     std::thread::scope(|threads| {
         let second = threads.spawn(|| scene.start().1);
@@ -378,7 +378,7 @@ fn open_files_named(path: &Path) -> usize {
 }
 
 #[test]
-fn d33_what_another_process_began_in_a_new_folder_is_not_written_over() {
+fn what_another_process_began_in_a_new_folder_is_not_written_over() {
     let (scene, mut first) = Scene::with(&some(1));
     fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
     let (mut second, _) = scene.start();
@@ -397,7 +397,7 @@ fn d33_what_another_process_began_in_a_new_folder_is_not_written_over() {
 }
 
 #[test]
-fn d33_a_key_that_comes_later_keeps_what_is_sensitive_from_then_on() {
+fn a_key_that_comes_later_keeps_what_is_sensitive_from_then_on() {
     let scene = Scene::new();
     let keys = board::Publisher::new(None);
     let mut journal = FileJournal::with_key_of(&scene.path(), owner("one"), keys.reader());
@@ -412,7 +412,7 @@ fn d33_a_key_that_comes_later_keeps_what_is_sensitive_from_then_on() {
 }
 
 #[test]
-fn d33_writes_of_another_repository_are_never_replayed() {
+fn writes_of_another_repository_are_never_replayed() {
     let (scene, journal) = Scene::with(&some(2));
     drop(journal);
     let mut other = FileJournal::new(&scene.path(), owner("another"), scene.key.clone());
@@ -482,7 +482,7 @@ fn what_is_settled_leaves_the_file_and_the_file_stays_small() {
 }
 
 #[test]
-fn d33_what_follows_a_cut_is_kept_and_a_cut_that_is_lost_brings_back_what_was_sent() {
+fn what_follows_a_cut_is_kept_and_a_cut_that_is_lost_brings_back_what_was_sent() {
     let all = some(3);
     let (scene, mut journal) = Scene::with(&all[..2]);
     let sent = send(&mut journal, 'c', [1, 2]);
@@ -518,7 +518,7 @@ fn a_file_that_disappears_is_noticed_and_made_anew_with_what_it_held() {
 }
 
 #[test]
-fn d33_a_full_disk_is_told_and_the_journal_works_again_when_there_is_room() {
+fn a_full_disk_is_told_and_the_journal_works_again_when_there_is_room() {
     let all = some(3);
     let (scene, journal) = Scene::with(&all[..1]);
     drop(journal);

@@ -140,7 +140,7 @@ chore: reconcile {{.Count}} {{or .Resource \"resources\"}}\
 {{with .ResourceVersion}} (last resourceVersion: {{.}}){{end}}";
 
 #[test]
-fn d12_the_built_in_wording_is_what_its_templates_print() {
+fn the_built_in_wording_is_what_its_templates_print() {
     for entries in [window(), window()[..1].to_vec()] {
         let built_in = word(&MessageTemplates::default(), &entries);
         assert_eq!(word(&wording(LIVE), &entries), built_in);
@@ -167,7 +167,7 @@ fn d12_the_built_in_wording_is_what_its_templates_print() {
 }
 
 #[test]
-fn d12_the_example_of_the_guide_prints_what_the_guide_shows() {
+fn the_example_of_the_guide_prints_what_the_guide_shows() {
     let template = "{{.GitTarget}}: {{.Count}} change{{if ne .Count 1}}s{{end}}{{with .Author}} by {{.}}{{end}}\n\
         {{range .Resources}}\n\
         {{.Operation}} {{.Kind}} {{.Namespace}}/{{.Name}}{{with .Label \"team\"}} of team {{.}}{{end}}{{end}}\n";
@@ -182,7 +182,7 @@ fn d12_the_example_of_the_guide_prints_what_the_guide_shows() {
 }
 
 #[test]
-fn d12_every_field_and_method_says_what_the_guide_says() {
+fn every_field_and_method_says_what_the_guide_says() {
     let entries = window();
     for (template, expected) in [
         ("by {{.Author}}", "by alice"),
@@ -242,7 +242,7 @@ fn d12_every_field_and_method_says_what_the_guide_says() {
 }
 
 #[test]
-fn d12_space_around_a_template_does_not_count_and_a_blank_one_is_none() {
+fn space_around_a_template_does_not_count_and_a_blank_one_is_none() {
     assert_eq!(word(&wording("\n  x {{.Count}} \n"), &window()).text, "x 3");
     assert_eq!(
         word(&wording(" \n"), &window()),
@@ -251,7 +251,7 @@ fn d12_space_around_a_template_does_not_count_and_a_blank_one_is_none() {
 }
 
 #[test]
-fn b135_a_template_that_cannot_be_used_is_refused_with_its_name_and_place() {
+fn a_template_that_cannot_be_used_is_refused_with_its_name_and_place() {
     for (template, said) in [
         (
             "{{html .Author}}",
@@ -299,7 +299,7 @@ fn b135_a_template_that_cannot_be_used_is_refused_with_its_name_and_place() {
 }
 
 #[test]
-fn d12_a_request_template_prints_the_message_of_the_request() {
+fn a_request_template_prints_the_message_of_the_request() {
     let read = |request: &str| {
         MessageTemplates::read(&Sources {
             request: Some(request.to_owned()),
@@ -317,7 +317,7 @@ fn d12_a_request_template_prints_the_message_of_the_request() {
 }
 
 #[test]
-fn d12_a_template_that_fails_on_a_commit_gives_way_to_the_built_in_wording() {
+fn a_template_that_fails_on_a_commit_gives_way_to_the_built_in_wording() {
     let rare = wording("x{{if gt .Count 4}}{{.Nothing}}{{end}}");
     assert_eq!(word(&rare, &window()).text, "x");
     let many: Vec<_> = [window(), window()].concat();
@@ -334,7 +334,7 @@ fn d12_a_template_that_fails_on_a_commit_gives_way_to_the_built_in_wording() {
 }
 
 #[test]
-fn b135_what_a_value_says_is_printed_and_never_evaluated() {
+fn what_a_value_says_is_printed_and_never_evaluated() {
     let wording = wording("by {{.Author}}\n# kept");
     let message = wording.live(LiveCommit {
         author: &Author::Actor(model::Identity {
@@ -351,7 +351,7 @@ fn b135_what_a_value_says_is_printed_and_never_evaluated() {
 }
 
 #[test]
-fn d12_nobody_known_is_an_empty_author() {
+fn nobody_known_is_an_empty_author() {
     let wording = wording("by <{{.Author}}>");
     for author in [Author::Operator, Author::Unresolved] {
         let message = wording.live(LiveCommit {
@@ -364,7 +364,7 @@ fn d12_nobody_known_is_an_empty_author() {
 }
 
 #[test]
-fn d22_labels_that_are_encrypted_in_a_file_are_not_in_a_message() {
+fn labels_that_are_encrypted_in_a_file_are_not_in_a_message() {
     let labels = json!({"data": "hunter2", "team": "red"});
     let secret = [upsert("db", "Secret", labels, Operation::Update)];
     let text = word(&wording("{{range .Resources}}{{.Labels}}{{end}}"), &secret).text;

@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn b001_waits_after_lost_races_are_short() {
+    fn waits_after_lost_races_are_short() {
         let settings = crate::state::tests::settings();
         for (attempts, about) in [(1, 500), (2, 1_000), (5, 8_000), (6, 10_000), (60, 10_000)] {
             let wait = wait_after(PublicationErrorKind::Contended, attempts, &settings);

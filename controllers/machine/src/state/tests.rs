@@ -587,7 +587,7 @@ fn what_a_job_refuses_under_settings_that_changed_meanwhile_is_asked_for_again()
 }
 
 #[test]
-fn b132_continuous_activity_cannot_hold_a_window_open_beyond_its_longest_time() {
+fn continuous_activity_cannot_hold_a_window_open_beyond_its_longest_time() {
     let mut world = World::settled();
     for version in 0..20 {
         world.send(delivery("a", "x", version, "alice"));
@@ -600,7 +600,7 @@ fn b132_continuous_activity_cannot_hold_a_window_open_beyond_its_longest_time() 
 }
 
 #[test]
-fn b131_another_author_or_target_closes_the_window_first() {
+fn another_author_or_target_closes_the_window_first() {
     let mut world = World::settled();
     world.send(delivery("a", "x", 1, "alice"));
     world.send(delivery("a", "x", 2, "bob"));
@@ -930,7 +930,7 @@ fn a_kept_document_counts_until_its_object_is_back() {
 }
 
 #[test]
-fn rf_5_a_layout_is_dated_by_its_change_and_not_by_the_last_look() {
+fn a_layout_is_dated_by_its_change_and_not_by_the_last_look() {
     let mut world = World::settled();
     let several = Layout::Ambiguous {
         roots: vec![
@@ -1054,7 +1054,7 @@ fn what_an_earlier_writer_left_waits_for_its_target_and_not_for_ever() {
 }
 
 #[test]
-fn d33_changes_keep_their_windows_across_a_kill_and_while_pushes_are_in_doubt() {
+fn changes_keep_their_windows_across_a_kill_and_while_pushes_are_in_doubt() {
     let mut world = World::settled();
     world.send(delivery("a", "x", 1, "alice"));
     world.pass(6_000);

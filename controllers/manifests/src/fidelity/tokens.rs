@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn rt_1_a_token_that_is_not_literally_live_diverges() {
+    fn a_token_that_is_not_literally_live_diverges() {
         assert_eq!(
             fields(
                 json!({"data": {"host": "a.${DOMAIN}", "b": "${X}"}}),
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn rt_2_a_literal_token_and_other_expansions_do_not() {
+    fn a_literal_token_and_other_expansions_do_not() {
         for text in ["${X}", "$(HOME)", "$X", "${", "${a{b}", "$ {x}"] {
             let same = json!({"data": {"a": text}});
             assert_eq!(fields(same.clone(), same), [""; 0]);
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn rt_2_the_text_around_a_literal_token_may_change() {
+    fn the_text_around_a_literal_token_may_change() {
         for (held, live, diverges) in [
             ("echo ${HOME}\nsleep 1", "echo ${HOME}\nsleep 2", false),
             ("${A} ${B}", "${B} ${A} ${A} ${C}", false),
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn rt_2_lists_are_compared_by_their_keys_and_otherwise_by_position() {
+    fn lists_are_compared_by_their_keys_and_otherwise_by_position() {
         let document =
             json!({"c": [{"name": "a", "image": "x:${TAG}"}, {"name": "b", "image": "y:1"}]});
         let turned =

@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn sc_13_both_appliers_name_files_in_their_own_way() {
+    fn both_appliers_name_files_in_their_own_way() {
         let application = |spec: Value| json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "spec": spec});
         let files = json!([
             "values.yaml",

@@ -96,7 +96,7 @@ fn config_map(name: &str) -> String {
 }
 
 #[test]
-fn sc_1_each_entry_has_one_role() {
+fn each_entry_has_one_role() {
     let plain = config_map("x");
     let harmless = [
         ("live/a.yaml", regular(&plain)),
@@ -114,7 +114,7 @@ fn sc_1_each_entry_has_one_role() {
 }
 
 #[test]
-fn a4_1_every_issue_is_reported_at_once_and_in_order() {
+fn every_issue_is_reported_at_once_and_in_order() {
     let files = [
         ("live/.gittargetignore", regular("# comment\n\n*.yaml\n")),
         ("live/a/.gittargetignore", regular("")),
@@ -163,7 +163,7 @@ fn a4_1_every_issue_is_reported_at_once_and_in_order() {
 }
 
 #[test]
-fn a4_1_an_issue_that_names_a_field_names_its_line() {
+fn an_issue_that_names_a_field_names_its_line() {
     let list = "apiVersion: v1\nkind: List\n# objects\nitems: []\nsops: {mac: x}\n";
     let nameless = "---\nkind: ConfigMap\napiVersion: v1\nmetadata: # a namespace is no name\n  namespace: x\n";
     let kindless = "# of a chart\n\nimage: x\nmetadata:\n  name: n\n";
@@ -194,7 +194,7 @@ fn a4_1_an_issue_that_names_a_field_names_its_line() {
 }
 
 #[test]
-fn a4_2_a_kustomization_is_refused_by_what_it_holds_and_accepted_without() {
+fn a_kustomization_is_refused_by_what_it_holds_and_accepted_without() {
     let kustomization = |text: &str| [("live/Kustomization", regular(text))];
     let hashed = "configMapGenerator:\n- name: a\n  literals: [b=c]\n";
     let plain = format!("generatorOptions: {{disableNameSuffixHash: true}}\n{hashed}");
@@ -215,7 +215,7 @@ fn a4_2_a_kustomization_is_refused_by_what_it_holds_and_accepted_without() {
 }
 
 #[test]
-fn a4_1_an_object_in_a_kustomization_is_refused_and_a_name_for_it_is_not() {
+fn an_object_in_a_kustomization_is_refused_and_a_name_for_it_is_not() {
     let own = "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nmetadata: {name: a}\nresources: []\n";
     assert_eq!(
         issues(&[("live/kustomization.yaml", regular(own))]),
@@ -230,7 +230,7 @@ fn a4_1_an_object_in_a_kustomization_is_refused_and_a_name_for_it_is_not() {
 }
 
 #[test]
-fn ix_3_identity_is_free_of_the_version_and_of_the_file() {
+fn identity_is_free_of_the_version_and_of_the_file() {
     let old = "apiVersion: apps/v1beta1\nkind: Deployment\nmetadata: {name: d, namespace: a}\n";
     let new = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d, namespace: a}\n";
     assert_eq!(
@@ -248,7 +248,7 @@ fn ix_3_identity_is_free_of_the_version_and_of_the_file() {
 }
 
 #[test]
-fn md_2_a_document_behind_a_gap_keeps_its_position() {
+fn a_document_behind_a_gap_keeps_its_position() {
     let gap = format!(
         "{}---\n# nothing\n---\n{}",
         config_map("x"),
@@ -264,7 +264,7 @@ fn md_2_a_document_behind_a_gap_keeps_its_position() {
 }
 
 #[test]
-fn ix_6_a_document_that_cannot_be_edited_claims_its_identity() {
+fn a_document_that_cannot_be_edited_claims_its_identity() {
     let twice = format!("{}data: {{}}\ndata: {{}}\n", config_map("x"));
     let folder = read(&[("live/a.yaml", regular(&twice))]);
     let document = document(&folder, "live/a.yaml");
@@ -278,7 +278,7 @@ fn ix_6_a_document_that_cannot_be_edited_claims_its_identity() {
 }
 
 #[test]
-fn ix_10_ns_4_documents_without_an_object_are_accepted_and_belong_to_none() {
+fn documents_without_an_object_are_accepted_and_belong_to_none() {
     let folder = read(&[
         (
             "live/a.yaml",
@@ -303,7 +303,7 @@ fn ix_10_ns_4_documents_without_an_object_are_accepted_and_belong_to_none() {
 }
 
 #[test]
-fn se_9_a_document_whose_identity_is_encrypted_belongs_to_no_object() {
+fn a_document_whose_identity_is_encrypted_belongs_to_no_object() {
     let encrypted = config_map("\"ENC[AES256_GCM,data:aa]\"")
         .replace("namespace: a\n", "namespace: a\nsops: {mac: m}\n");
     let folder = read(&[("live/a.sops.yaml", regular(&encrypted))]);
@@ -313,12 +313,12 @@ fn se_9_a_document_whose_identity_is_encrypted_belongs_to_no_object() {
 }
 
 #[test]
-fn sc_7_a_folder_behind_a_link_is_refused() {
+fn a_folder_behind_a_link_is_refused() {
     assert_eq!(issues(&[("live", LINK)]), ["foreign-symlink live"]);
 }
 
 #[test]
-fn pi_8_a_missing_folder_is_an_empty_one() {
+fn a_missing_folder_is_an_empty_one() {
     assert!(read(&[]).accept().unwrap().is_empty());
     let elsewhere = read(&[("elsewhere/a.yaml", regular(""))]);
     assert!(elsewhere.accept().unwrap().is_empty());
@@ -350,7 +350,7 @@ fn pi_8_a_missing_folder_is_an_empty_one() {
 }
 
 #[test]
-fn pi_8_content_that_cannot_be_read_is_an_error_and_is_read_at_the_next_try() {
+fn content_that_cannot_be_read_is_an_error_and_is_read_at_the_next_try() {
     let files = in_memory(&[("live/a.yaml", regular(&config_map("x")))]);
     let nothing = FilesInMemory::default();
     let without_content = |files| FileTree {
@@ -377,7 +377,7 @@ fn pi_8_content_that_cannot_be_read_is_an_error_and_is_read_at_the_next_try() {
 
 /// Every step from one random folder to the next gives what reading afresh gives.
 #[test]
-fn pi_1_a_folder_that_is_kept_is_the_folder_read_afresh() {
+fn a_folder_that_is_kept_is_the_folder_read_afresh() {
     let texts = [
         config_map("x"),
         config_map("second"),
@@ -436,7 +436,7 @@ fn pi_1_a_folder_that_is_kept_is_the_folder_read_afresh() {
 }
 
 #[test]
-fn sc_5_sc_6_what_the_rules_hide_is_not_there_and_some_names_cannot_be_hidden() {
+fn what_the_rules_hide_is_not_there_and_some_names_cannot_be_hidden() {
     let hidden = [
         (
             "live/.gittargetignore",
@@ -461,7 +461,7 @@ fn sc_5_sc_6_what_the_rules_hide_is_not_there_and_some_names_cannot_be_hidden() 
 }
 
 #[test]
-fn sc_13_a_values_file_that_a_document_names_has_a_role() {
+fn a_values_file_that_a_document_names_has_a_role() {
     let release = |names: &str| {
         format!(
             "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: web, namespace: a}}\nspec:\n  chart:\n    spec:\n      chart: ./chart\n      sourceRef: {{kind: GitRepository, name: this}}\n      valuesFiles: [{names}]\n"

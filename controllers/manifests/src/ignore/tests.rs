@@ -15,7 +15,7 @@ fn hidden<'a>(text: &str, files: &[&'a str]) -> Vec<&'a str> {
 }
 
 #[test]
-fn sc_6_a_pattern_hides_files_as_git_does() {
+fn a_pattern_hides_files_as_git_does() {
     for (text, files, expected) in [
         (
             "docs/",
@@ -76,7 +76,7 @@ fn sc_6_a_pattern_hides_files_as_git_does() {
 }
 
 #[test]
-fn sc_16_the_last_pattern_that_matches_decides() {
+fn the_last_pattern_that_matches_decides() {
     let files = ["a.yaml", "old-a.yaml", "old-b.yaml"];
     assert_eq!(hidden("old-*\n!old-a.yaml", &files), ["old-b.yaml"]);
     assert_eq!(
@@ -86,7 +86,7 @@ fn sc_16_the_last_pattern_that_matches_decides() {
 }
 
 #[test]
-fn sc_5_nothing_below_a_hidden_folder_is_brought_back() {
+fn nothing_below_a_hidden_folder_is_brought_back() {
     let files = ["old/a.yaml", "old/keep/b.yaml", "new/a.yaml"];
     assert_eq!(hidden("old/\n!old/a.yaml", &files), files[..2]);
     assert_eq!(hidden("old/*\n!old/a.yaml", &files), ["old/keep/b.yaml"]);
@@ -98,7 +98,7 @@ fn sc_5_nothing_below_a_hidden_folder_is_brought_back() {
 }
 
 #[test]
-fn sc_16_a_pattern_that_hides_everything_makes_the_file_invalid() {
+fn a_pattern_that_hides_everything_makes_the_file_invalid() {
     for everything in ["*", "**", "/", "/*", "/**", "**/*", "?*", "[!.]*", "**/**"] {
         let problems = IgnoreRules::parse(&format!("# no\n\n{everything}\n!apps\n"));
         let problems = problems.expect_err(everything);
@@ -146,14 +146,14 @@ fn sc_16_a_pattern_that_hides_everything_makes_the_file_invalid() {
 }
 
 #[test]
-fn sc_17_comments_alone_are_like_no_file() {
+fn comments_alone_are_like_no_file() {
     let comments = rules("# docs/\n\n   \n#a.yaml\r\n\n");
     assert_eq!(comments, IgnoreRules::default());
     assert!(!comments.is_ignored("docs/a.yaml", false));
 }
 
 #[test]
-fn sc_6_a_path_has_a_pattern_that_hides_it_alone() {
+fn a_path_has_a_pattern_that_hides_it_alone() {
     for (path, other) in [
         ("a/b.yaml", "c/a/b.yaml"),
         ("a*.yaml", "ab.yaml"),

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d29_folded_text_is_what_kustomize_makes_of_it() {
+    fn folded_text_is_what_kustomize_makes_of_it() {
         for (text, expected) in [
             ("one line", "one line"),
             ("a b\nc\n", "a b\nc\n"),

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn rg_2_a_file_is_listed_once_in_the_style_of_the_list() {
+    fn a_file_is_listed_once_in_the_style_of_the_list() {
         let cases = [
             (
                 "# head\nresources:\n- b.yaml # first\n# second\n- a.yaml\nnamespace: team\n",
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn rg_5_a_list_is_made_where_there_is_none_and_refused_where_it_cannot_be() {
+    fn a_list_is_made_where_there_is_none_and_refused_where_it_cannot_be() {
         for before in [
             "namespace: team\n",
             "namespace: team\nresources:\n",
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn dl_7_the_last_entry_leaves_an_empty_list() {
+    fn the_last_entry_leaves_an_empty_list() {
         let before = "resources:\n- a.yaml\n- b.yaml # stays\n";
         let one = relisted(before, &[], &["live/app/a.yaml", "live/app/none.yaml"]);
         assert_eq!(one, "resources:\n- b.yaml # stays\n");
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn dl_6_a_file_among_the_bases_is_forgotten_as_well() {
+    fn a_file_among_the_bases_is_forgotten_as_well() {
         let before = "bases:\n- ../base\n- a.yaml\nresources: [b.yaml]\n";
         let after = relisted(before, &[], &["live/app/a.yaml", "live/app/b.yaml"]);
         assert_eq!(after, "bases:\n- ../base\nresources: []\n");
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn rg_6_a_new_root_lists_what_is_there_and_says_no_more() {
+    fn a_new_root_lists_what_is_there_and_says_no_more() {
         let files = paths(&["live/app/b.yaml", "live/app/x/a.yaml", "live/app/b.yaml"]);
         assert_eq!(
             new_root(&folder("live/app"), &files),
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn rg_1_rg_4_dl_6_who_lists_a_file_and_who_has_to() {
+    fn who_lists_a_file_and_who_has_to() {
         let object = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n";
         let files = FilesInMemory::from_iter([
             (

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn pl_10_d26_a_segment_is_safe_on_every_system() {
+    fn a_segment_is_safe_on_every_system() {
         let cases = [
             ("app", "app.yaml"),
             ("system:node", "system%3Anode.yaml"),
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn pl_10_a_name_that_means_something_to_the_folder_is_escaped() {
+    fn a_name_that_means_something_to_the_folder_is_escaped() {
         for (name, sensitive, expected) in [
             ("kustomization", false, "%6Bustomization.yaml"),
             ("Kustomization", false, "%4Bustomization.yaml"),

@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn d27_the_pull_policy_follows_the_tag() {
+    fn the_pull_policy_follows_the_tag() {
         let of = |image: &str| {
             let live = json!({"image": image});
             match fills("deployments", "core.v1.Container", "imagePullPolicy", &live) {
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn d27_some_defaults_are_those_of_one_kind_only() {
+    fn some_defaults_are_those_of_one_kind_only() {
         let limits = json!({"limits": {"cpu": "1"}});
         let requests = |resource| {
             fills(
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn d27_completions_are_filled_only_together_with_parallelism() {
+    fn completions_are_filled_only_together_with_parallelism() {
         let completions = |parallelism: u32| {
             let live = json!({"parallelism": parallelism, "completions": 1});
             fills("jobs", "batch.v1.JobSpec", "completions", &live)
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn d27_the_rules_of_an_aggregated_role_are_the_controllers() {
+    fn the_rules_of_an_aggregated_role_are_the_controllers() {
         let rules = |live: Value| fills("clusterroles", "rbac.v1.ClusterRole", "rules", &live);
         assert_eq!(
             rules(json!({"aggregationRule": {}, "rules": []})),

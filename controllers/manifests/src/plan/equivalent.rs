@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d27_quantities_are_compared_by_value() {
+    fn quantities_are_compared_by_value() {
         assert_eq!(Quantity::read("1"), Some(Quantity(1_000 * THOUSANDTH)));
         let equal = [
             (json!("0.5"), json!("500m")),
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn d27_an_integer_is_its_digits_and_base64_has_no_lines() {
+    fn an_integer_is_its_digits_and_base64_has_no_lines() {
         assert!(means(&json!(80), &json!("80"), Spelling::IntOrString));
         assert!(!means(&json!(80), &json!("http"), Spelling::IntOrString));
         assert!(means(

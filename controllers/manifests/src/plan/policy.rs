@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pj_9_an_applier_knows_its_objects() {
+    fn an_applier_knows_its_objects() {
         let flux = Applier::parse("Kustomization/flux-system/apps").unwrap();
         let argo = Applier::parse("Application/argocd/apps").unwrap();
         let of_flux = |name: &str| ApplierOwner::Flux {

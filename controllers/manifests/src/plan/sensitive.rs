@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d22c_empty_data_beside_string_data_stays_as_it_is_written() {
+    fn empty_data_beside_string_data_stays_as_it_is_written() {
         for data in [Value::Null, json!({})] {
             let held = json!({"data": data, "stringData": {"a": "x"}});
             let mut live = json!({"data": {"a": "eA=="}});

@@ -188,7 +188,7 @@ fn only_refusal(outcome: &Outcome) -> model::Refusal {
 }
 
 #[test]
-fn ed_1_an_object_is_edited_where_its_document_is_and_one_line_changes() {
+fn an_object_is_edited_where_its_document_is_and_one_line_changes() {
     let before = document("app", "# why\ndata:\n  a: \"1\" # first\n  b: two\n");
     let files = files(&[("live/anywhere/x.yaml", &before)]);
     let wish = config_map("app", json!({"a": "2", "b": "two"}));
@@ -208,7 +208,7 @@ fn ed_1_an_object_is_edited_where_its_document_is_and_one_line_changes() {
 }
 
 #[test]
-fn pl_4_a_new_object_goes_to_the_built_in_path_in_the_canonical_form() {
+fn a_new_object_goes_to_the_built_in_path_in_the_canonical_form() {
     let wish = config_map("app", json!({"b": "on", "a": "x\ny\n"}));
     let (outcome, after) = applied(&FilesInMemory::default(), &[upsert(&wish)], &policy());
     assert_eq!(
@@ -226,7 +226,7 @@ fn pl_4_a_new_object_goes_to_the_built_in_path_in_the_canonical_form() {
 }
 
 #[test]
-fn d57_bootstrap_files_come_only_with_a_first_write_into_no_folder() {
+fn bootstrap_files_come_only_with_a_first_write_into_no_folder() {
     let mut policy = policy();
     policy.bootstrap = true;
     let wish = [upsert(&config_map("app", json!({"a": "1"})))];
@@ -248,7 +248,7 @@ fn d57_bootstrap_files_come_only_with_a_first_write_into_no_folder() {
 }
 
 #[test]
-fn d20_what_sanitising_takes_out_is_neither_added_nor_removed() {
+fn what_sanitising_takes_out_is_neither_added_nor_removed() {
     let before = "apiVersion: v1\nkind: Service\nmetadata:\n  name: s\n  namespace: team-a\n  uid: mine\n  creationTimestamp: null\n  labels:\n    kro.run/owned: \"x\"\n    app: a\nspec:\n  ports:\n    - port: 80\n      nodePort: 30001 # ours\n    - port: 81\nstatus:\n  loadBalancer: {}\n";
     let files = files(&[("live/s.yaml", before)]);
     let live = |node_port: u64, app: &str| {
@@ -277,7 +277,7 @@ fn d20_what_sanitising_takes_out_is_neither_added_nor_removed() {
 }
 
 #[test]
-fn pj_4_spellings_of_nothing_are_no_difference() {
+fn spellings_of_nothing_are_no_difference() {
     let before = document("app", "  labels: {}\n  annotations:\ndata: {}\n");
     let files = files(&[("live/x.yaml", &before)]);
     let wish = object(
@@ -287,7 +287,7 @@ fn pj_4_spellings_of_nothing_are_no_difference() {
 }
 
 #[test]
-fn d27_a_default_that_the_document_does_not_write_out_is_not_added() {
+fn a_default_that_the_document_does_not_write_out_is_not_added() {
     let before = "apiVersion: v1\nkind: Service\nmetadata: {name: s, namespace: team-a}\nspec:\n  ports:\n    - port: 80\n";
     let files = files(&[("live/s.yaml", before)]);
     let policy = policy();
@@ -306,7 +306,7 @@ fn d27_a_default_that_the_document_does_not_write_out_is_not_added() {
 }
 
 #[test]
-fn se_1_a_sensitive_object_is_refused_and_the_others_land() {
+fn a_sensitive_object_is_refused_and_the_others_land() {
     let secret = object(json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s", "namespace": "team-a"}, "data": {"p": "aHVudGVyMg=="},
     }));
@@ -323,7 +323,7 @@ fn se_1_a_sensitive_object_is_refused_and_the_others_land() {
 }
 
 #[test]
-fn d51_a_refused_folder_refuses_each_object_and_writes_nothing() {
+fn a_refused_folder_refuses_each_object_and_writes_nothing() {
     let files = files(&[
         ("live/sub/kustomization.yaml", "resources: [.]\n"),
         ("live/values.yaml", "a: 1\n"),
@@ -347,7 +347,7 @@ fn d51_a_refused_folder_refuses_each_object_and_writes_nothing() {
 }
 
 #[test]
-fn dl_1_prune_modes_decide_what_an_absence_removes() {
+fn prune_modes_decide_what_an_absence_removes() {
     let files = files(&[
         ("live/x.yaml", &document("app", "")),
         ("live/keep.txt", "mine"),
@@ -381,7 +381,7 @@ fn dl_1_prune_modes_decide_what_an_absence_removes() {
 }
 
 #[test]
-fn dl_3_a_sweep_covers_its_type_and_scope_and_spares_what_is_protected() {
+fn a_sweep_covers_its_type_and_scope_and_spares_what_is_protected() {
     let elsewhere = document("app", "").replace("team-a", "team-b");
     let widget =
         "apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: w, namespace: team-a}\n";
@@ -414,7 +414,7 @@ fn dl_3_a_sweep_covers_its_type_and_scope_and_spares_what_is_protected() {
 }
 
 #[test]
-fn dl_4_removing_what_is_not_there_is_nothing() {
+fn removing_what_is_not_there_is_nothing() {
     let outcome = plan(
         &FilesInMemory::default(),
         &[Intent::Remove { id: id("app") }],
@@ -426,7 +426,7 @@ fn dl_4_removing_what_is_not_there_is_nothing() {
 }
 
 #[test]
-fn md_3_one_file_takes_edits_and_removals_and_keeps_the_rest() {
+fn one_file_takes_edits_and_removals_and_keeps_the_rest() {
     let three = format!(
         "{}---\n# two\n{}---\n{}",
         document("one", "data:\n  a: x # c\n"),
@@ -451,7 +451,7 @@ fn md_3_one_file_takes_edits_and_removals_and_keeps_the_rest() {
 }
 
 #[test]
-fn dl_6_a_file_goes_with_its_last_document() {
+fn a_file_goes_with_its_last_document() {
     let two = format!("{}---\n{}", document("one", ""), document("two", ""));
     let files = files(&[("live/all.yaml", &two)]);
     let (_, after) = applied(
@@ -466,7 +466,7 @@ fn dl_6_a_file_goes_with_its_last_document() {
 }
 
 #[test]
-fn d53_a_document_that_cannot_be_edited_refuses_its_object_alone() {
+fn a_document_that_cannot_be_edited_refuses_its_object_alone() {
     let twice = document("bad", "data: {a: '1'}\ndata: {a: '1'}\n");
     let text_before = format!("{twice}---\n{}", document("good", "data: {a: '1'}\n"));
     let files = files(&[("live/x.yaml", &text_before)]);
@@ -494,7 +494,7 @@ fn d53_a_document_that_cannot_be_edited_refuses_its_object_alone() {
 }
 
 #[test]
-fn d58_another_version_is_refused_only_when_an_edit_is_needed() {
+fn another_version_is_refused_only_when_an_edit_is_needed() {
     let old = "kind: Deployment\napiVersion: apps/v1beta2 # old\nmetadata: {name: d, namespace: team-a}\nspec: {replicas: 1}\n";
     let files = files(&[("live/d.yaml", old)]);
     let live = |replicas: u64| {
@@ -517,7 +517,7 @@ fn d58_another_version_is_refused_only_when_an_edit_is_needed() {
 }
 
 #[test]
-fn ns_4_a_document_without_namespace_belongs_to_nobody_until_the_target_says_so() {
+fn a_document_without_namespace_belongs_to_nobody_until_the_target_says_so() {
     let bare = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: app\ndata:\n  a: x\n";
     let files = files(&[("live/x.yaml", bare)]);
     let wish = [upsert(&config_map("app", json!({"a": "z"})))];
@@ -535,7 +535,7 @@ fn ns_4_a_document_without_namespace_belongs_to_nobody_until_the_target_says_so(
 }
 
 #[test]
-fn ns_6_documents_without_namespace_come_from_one_namespace() {
+fn documents_without_namespace_come_from_one_namespace() {
     let mut policy = policy();
     policy.serialize_namespace = Some(false);
     let other = object(
@@ -557,7 +557,7 @@ fn ns_6_documents_without_namespace_come_from_one_namespace() {
 }
 
 #[test]
-fn pl_16_a_taken_path_is_joined_or_refused() {
+fn a_taken_path_is_joined_or_refused() {
     let path = "live/team-a/configmaps/app.yaml";
     let wish = [upsert(&config_map("app", json!({"a": "1"})))];
     let joined = files(&[(path, &document("other", ""))]);
@@ -592,7 +592,7 @@ fn pl_16_a_taken_path_is_joined_or_refused() {
 }
 
 #[test]
-fn pi_7_d53_an_upsert_beats_a_removal_and_the_last_upsert_counts() {
+fn an_upsert_beats_a_removal_and_the_last_upsert_counts() {
     let files = files(&[("live/x.yaml", &document("app", "data:\n  a: x\n"))]);
     let desired_changes = [
         Intent::Remove { id: id("app") },
@@ -607,7 +607,7 @@ fn pi_7_d53_an_upsert_beats_a_removal_and_the_last_upsert_counts() {
 }
 
 #[test]
-fn rp_2_a_replay_judges_the_new_tip_and_sweeps_nothing_else() {
+fn a_replay_judges_the_new_tip_and_sweeps_nothing_else() {
     let mut policy = policy();
     policy.prune = PruneMode::Always;
     let old = files(&[("live/a.yaml", &document("gone", ""))]);
@@ -647,7 +647,7 @@ fn rp_2_a_replay_judges_the_new_tip_and_sweeps_nothing_else() {
 }
 
 #[test]
-fn rp_3_a_save_keeps_every_object_it_captured() {
+fn a_save_keeps_every_object_it_captured() {
     let desired_changes = [
         upsert(&config_map("app", json!({}))),
         Intent::Remove { id: id("x") },
@@ -657,7 +657,7 @@ fn rp_3_a_save_keeps_every_object_it_captured() {
 }
 
 #[test]
-fn d56_a_substitution_token_is_never_overwritten_and_its_neighbours_land() {
+fn a_substitution_token_is_never_overwritten_and_its_neighbours_land() {
     let templated = document("app", "data:\n  host: a.${DOMAIN}\n  count: \"1\"\n");
     let files = files(&[
         ("live/x.yaml", &templated),
@@ -689,7 +689,7 @@ fn d56_a_substitution_token_is_never_overwritten_and_its_neighbours_land() {
 }
 
 #[test]
-fn sc_6_a_path_that_the_rules_hide_is_not_written() {
+fn a_path_that_the_rules_hide_is_not_written() {
     let files = files(&[("live/.gittargetignore", "# ours\nteam-a/\n")]);
     let wish = config_map("app", json!({"a": "1"}));
     let (outcome, after) = applied(&files, &[upsert(&wish)], &policy());
@@ -703,7 +703,7 @@ fn sc_6_a_path_that_the_rules_hide_is_not_written() {
 }
 
 #[test]
-fn pl_1_pl_2_pl_15_a_declared_path_takes_all_new_objects_and_no_old_one() {
+fn a_declared_path_takes_all_new_objects_and_no_old_one() {
     let mut policy = policy();
     let templates = [("v1/configmaps", "{namespace}/all.yaml")];
     policy.placement =
@@ -748,7 +748,7 @@ fn pl_1_pl_2_pl_15_a_declared_path_takes_all_new_objects_and_no_old_one() {
 }
 
 #[test]
-fn pj_9_an_object_of_another_applier_is_neither_written_nor_swept() {
+fn an_object_of_another_applier_is_neither_written_nor_swept() {
     let owned = |kustomization: &str| {
         object(json!({
             "apiVersion": "v1", "kind": "ConfigMap", "data": {"a": "2"},
@@ -778,7 +778,7 @@ fn pj_9_an_object_of_another_applier_is_neither_written_nor_swept() {
 }
 
 #[test]
-fn sc_13_no_document_joins_a_values_file() {
+fn no_document_joins_a_values_file() {
     let application = "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {name: web, namespace: argocd}\nspec:\n  source:\n    path: live\n    helm: {valueFiles: [values.yaml]}\n";
     let files = files(&[
         ("live/web.yaml", application),

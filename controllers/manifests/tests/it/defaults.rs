@@ -114,7 +114,7 @@ fn changes(text: &str, object: Value) -> Vec<String> {
 }
 
 #[test]
-fn d27_what_people_write_and_the_server_returns_is_no_difference() {
+fn what_people_write_and_the_server_returns_is_no_difference() {
     let objects = live_objects();
     let documents = manifests::yaml::values(DOCUMENTS).unwrap();
     assert_eq!(objects.len(), documents.len());
@@ -134,7 +134,7 @@ fn d27_what_people_write_and_the_server_returns_is_no_difference() {
 }
 
 #[test]
-fn d27_without_the_defaults_every_one_of_these_objects_would_differ() {
+fn without_the_defaults_every_one_of_these_objects_would_differ() {
     let bare: BTreeSet<&str> = BTreeSet::from([
         "ServiceAccount",
         "Role",
@@ -158,7 +158,7 @@ fn d27_without_the_defaults_every_one_of_these_objects_would_differ() {
 }
 
 #[test]
-fn d27_a_changed_image_is_one_changed_line() {
+fn a_changed_image_is_one_changed_line() {
     let mut object = live("Deployment", "web");
     object["spec"]["template"]["spec"]["containers"][0]["image"] =
         json!("registry.example.com/web:1.26");
@@ -172,7 +172,7 @@ fn d27_a_changed_image_is_one_changed_line() {
 }
 
 #[test]
-fn d27_an_added_container_shows_what_a_person_wrote() {
+fn an_added_container_shows_what_a_person_wrote() {
     let mut object = live("Deployment", "worker");
     let containers = object
         .pointer_mut("/spec/template/spec/containers")
@@ -194,7 +194,7 @@ fn d27_an_added_container_shows_what_a_person_wrote() {
 }
 
 #[test]
-fn d27_what_differs_from_the_default_is_added() {
+fn what_differs_from_the_default_is_added() {
     let text = document("Service", "edge");
     let mut object = live("Service", "edge");
     object["spec"]["internalTrafficPolicy"] = json!("Local");
@@ -207,7 +207,7 @@ fn d27_what_differs_from_the_default_is_added() {
 }
 
 #[test]
-fn d27_a_written_value_gives_way_to_a_live_default() {
+fn a_written_value_gives_way_to_a_live_default() {
     let text = document("Deployment", "worker");
     let mut object = live("Deployment", "worker");
     object["spec"]["replicas"] = json!(1);
@@ -229,7 +229,7 @@ fn d27_a_written_value_gives_way_to_a_live_default() {
 }
 
 #[test]
-fn d27_a_strategy_that_goes_back_to_the_default_is_written_where_it_was() {
+fn a_strategy_that_goes_back_to_the_default_is_written_where_it_was() {
     let mut object = live("Deployment", "worker");
     object["spec"]["strategy"] = json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "25%", "maxUnavailable": "25%"}});
     assert_eq!(
@@ -239,7 +239,7 @@ fn d27_a_strategy_that_goes_back_to_the_default_is_written_where_it_was() {
 }
 
 #[test]
-fn d27_part_of_a_default_that_differs_comes_without_the_rest() {
+fn part_of_a_default_that_differs_comes_without_the_rest() {
     let mut object = live("Deployment", "web");
     object["spec"]["strategy"]["rollingUpdate"]["maxSurge"] = json!(1);
     assert_eq!(
@@ -249,7 +249,7 @@ fn d27_part_of_a_default_that_differs_comes_without_the_rest() {
 }
 
 #[test]
-fn d27_a_pull_policy_that_the_tag_does_not_explain_is_a_difference() {
+fn a_pull_policy_that_the_tag_does_not_explain_is_a_difference() {
     let mut object = live("Deployment", "web");
     object["spec"]["template"]["spec"]["containers"][0]["imagePullPolicy"] = json!("Always");
     assert_eq!(
@@ -259,7 +259,7 @@ fn d27_a_pull_policy_that_the_tag_does_not_explain_is_a_difference() {
 }
 
 #[test]
-fn d27_a_quantity_keeps_its_spelling_until_its_value_changes() {
+fn a_quantity_keeps_its_spelling_until_its_value_changes() {
     let text = document("PersistentVolumeClaim", "data");
     let mut object = live("PersistentVolumeClaim", "data");
     assert_eq!(object["spec"]["resources"]["requests"]["storage"], "2Gi");
@@ -282,7 +282,7 @@ fn d27_a_quantity_keeps_its_spelling_until_its_value_changes() {
 }
 
 #[test]
-fn d27_an_empty_value_asks_for_the_default() {
+fn an_empty_value_asks_for_the_default() {
     let text = document("Service", "edge").replace(
         "  ports: [{port: 80}]\n",
         "  clusterIP: \"\"\n  ports: [{port: 80, protocol: \"\", nodePort: 0}]\n",
@@ -296,7 +296,7 @@ fn d27_an_empty_value_asks_for_the_default() {
 }
 
 #[test]
-fn d27_a_pod_keeps_what_a_person_gave_it_and_admission_adds_nothing() {
+fn a_pod_keeps_what_a_person_gave_it_and_admission_adds_nothing() {
     let text = document("Pod", "debug");
     let mut object = live("Pod", "debug");
     let spec = &mut object["spec"];
@@ -317,7 +317,7 @@ fn d27_a_pod_keeps_what_a_person_gave_it_and_admission_adds_nothing() {
 }
 
 #[test]
-fn d27_custom_kinds_have_the_defaults_of_their_schema() {
+fn custom_kinds_have_the_defaults_of_their_schema() {
     let text = document("Widget", "small");
     let mut object = live("Widget", "small");
     assert_eq!(
@@ -336,7 +336,7 @@ fn d27_custom_kinds_have_the_defaults_of_their_schema() {
 }
 
 #[test]
-fn d27a_replicas_that_an_autoscaler_set_are_no_difference() {
+fn replicas_that_an_autoscaler_set_are_no_difference() {
     let managed = |manager: &str, subresource: &str| {
         json!([{
             "manager": manager, "operation": "Update", "subresource": subresource,
@@ -389,7 +389,7 @@ spec:
 ";
 
 #[test]
-fn ed_8_rules_with_written_defaults_are_found_again() {
+fn rules_with_written_defaults_are_found_again() {
     let rule = |from: &str, port: u16| {
         format!(
             "  - from: [{{podSelector: {{matchLabels: {{app: {from}}}}}}}]\n    ports: [{{port: {port}, protocol: TCP}}]\n"
@@ -451,7 +451,7 @@ spec:
 ";
 
 #[test]
-fn ed_8_a_port_that_is_renamed_or_renumbered_keeps_its_other_lines() {
+fn a_port_that_is_renamed_or_renumbered_keeps_its_other_lines() {
     let live = SERVICE.replace("name: http ", "name: web ");
     assert_eq!(
         changed(SERVICE, &live),
@@ -514,7 +514,7 @@ fn live_deployment() -> String {
 }
 
 #[test]
-fn ed_8_a_renamed_container_keeps_what_its_document_spells_in_its_own_way() {
+fn a_renamed_container_keeps_what_its_document_spells_in_its_own_way() {
     let live = live_deployment();
     assert_eq!(changed(DEPLOYMENT, &live), [""; 0]);
     let renamed = live
@@ -559,7 +559,7 @@ fn ed_8_a_renamed_container_keeps_what_its_document_spells_in_its_own_way() {
 }
 
 #[test]
-fn ed_8_an_item_in_front_leaves_the_comment_above_the_first_one_with_it() {
+fn an_item_in_front_leaves_the_comment_above_the_first_one_with_it() {
     let live =
         live_deployment().replace("      # the app\n", "      - {name: side, image: side:1}\n");
     let lines = changed(DEPLOYMENT, &live);
@@ -586,7 +586,7 @@ rules:
 }
 
 #[test]
-fn ed_8_items_of_a_custom_kind_keep_their_written_defaults_when_one_comes_in_front() {
+fn items_of_a_custom_kind_keep_their_written_defaults_when_one_comes_in_front() {
     let text = "\
 apiVersion: example.com/v1
 kind: Widget
@@ -609,7 +609,7 @@ spec:
 }
 
 #[test]
-fn d27_nulls_and_empty_values_of_a_custom_kind_are_values() {
+fn nulls_and_empty_values_of_a_custom_kind_are_values() {
     let text = "apiVersion: example.com/v1\nkind: Release\nmetadata:\n  name: a\n  labels: {}\nvalues:\n  probe: null\n  tolerations: []\n  nodeSelector: {}\n  size: 1\n";
     let with = |values: Value| {
         let object = json!({"apiVersion": "example.com/v1", "kind": "Release", "metadata": {"name": "a"}, "values": values});
@@ -627,7 +627,7 @@ fn d27_nulls_and_empty_values_of_a_custom_kind_are_values() {
 }
 
 #[test]
-fn d27_an_empty_list_that_comes_back_as_a_null_is_no_difference() {
+fn an_empty_list_that_comes_back_as_a_null_is_no_difference() {
     let text = "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role\nmetadata: {name: a, namespace: b}\nrules: []\n";
     let mut object = manifests::yaml::values(text).unwrap().remove(0);
     object["rules"] = Value::Null;
@@ -645,7 +645,7 @@ fn changes_of_spec((api_version, kind): (&str, &str), spec: &str, live: Value) -
 }
 
 #[test]
-fn d27_a_job_states_what_keeps_it_a_work_queue_or_none() {
+fn a_job_states_what_keeps_it_a_work_queue_or_none() {
     let job = |spec, live| changes_of_spec(("batch/v1", "Job"), spec, live);
     let both = || json!({"suspend": true, "parallelism": 1, "completions": 1});
     assert_eq!(job("  suspend: true\n", both()), [""; 0]);
@@ -663,7 +663,7 @@ fn d27_a_job_states_what_keeps_it_a_work_queue_or_none() {
 }
 
 #[test]
-fn d20_metadata_of_a_template_that_says_nothing_stays() {
+fn metadata_of_a_template_that_says_nothing_stays() {
     for (metadata, lines) in [
         ("{}", 0),
         ("{labels: {}, creationTimestamp: null}", 0),
@@ -680,7 +680,7 @@ fn d20_metadata_of_a_template_that_says_nothing_stays() {
 }
 
 #[test]
-fn d27_only_lists_of_resources_are_rounded() {
+fn only_lists_of_resources_are_rounded() {
     let quota = changes_of_spec(
         ("v1", "ResourceQuota"),
         "  hard: {cpu: 100u}\n",
@@ -699,7 +699,7 @@ fn d27_only_lists_of_resources_are_rounded() {
 }
 
 #[test]
-fn d27_what_takes_the_place_of_a_null_comes_without_defaults() {
+fn what_takes_the_place_of_a_null_comes_without_defaults() {
     let container = json!({"name": "a", "resources": {}, "terminationMessagePolicy": "File"});
     let added = changes_of_spec(
         ("v1", "Pod"),
@@ -713,7 +713,7 @@ fn d27_what_takes_the_place_of_a_null_comes_without_defaults() {
 }
 
 #[test]
-fn d27_a_new_entry_of_a_map_is_written_although_it_has_the_default_value() {
+fn a_new_entry_of_a_map_is_written_although_it_has_the_default_value() {
     let text = "apiVersion: example.com/v1\nkind: Shelf\nmetadata: {name: a}\nspec:\n  a: 2\n";
     let mut object = manifests::yaml::values(text).unwrap().remove(0);
     object["spec"]["b"] = json!(1);
@@ -737,7 +737,7 @@ fn d27_a_new_entry_of_a_map_is_written_although_it_has_the_default_value() {
 }
 
 #[test]
-fn ed_8_a_port_without_a_name_keeps_its_comments_when_its_number_changes() {
+fn a_port_without_a_name_keeps_its_comments_when_its_number_changes() {
     let live = json!({"ports": [{"port": 81, "protocol": "TCP", "targetPort": 80}]});
     assert_eq!(
         changes_of_spec(
@@ -754,7 +754,7 @@ fn ed_8_a_port_without_a_name_keeps_its_comments_when_its_number_changes() {
 }
 
 #[test]
-fn d27_either_name_of_the_source_of_a_claim_fills_the_other() {
+fn either_name_of_the_source_of_a_claim_fills_the_other() {
     let source = json!({"apiGroup": null, "kind": "PersistentVolumeClaim", "name": "s"});
     for key in ["dataSource", "dataSourceRef"] {
         let spec = format!("  {key}: {{kind: PersistentVolumeClaim, name: s}}\n");
@@ -767,7 +767,7 @@ fn d27_either_name_of_the_source_of_a_claim_fills_the_other() {
 }
 
 #[test]
-fn d27_a_default_that_a_person_changed_to_is_written_where_the_document_would_hide_it() {
+fn a_default_that_a_person_changed_to_is_written_where_the_document_would_hide_it() {
     let volume = |spec| {
         changes_of_spec(
             ("v1", "Pod"),
@@ -788,7 +788,7 @@ fn d27_a_default_that_a_person_changed_to_is_written_where_the_document_would_hi
 }
 
 #[test]
-fn d27_empty_bytes_and_empty_labels_count_as_not_given() {
+fn empty_bytes_and_empty_labels_count_as_not_given() {
     let kind = ("apiextensions.k8s.io/v1", "CustomResourceDefinition");
     let spec = "  conversion: {webhook: {clientConfig: {url: u, caBundle: ''}}}\n";
     let live = json!({"conversion": {"webhook": {"clientConfig": {"url": "u"}}}});
@@ -800,7 +800,7 @@ fn d27_empty_bytes_and_empty_labels_count_as_not_given() {
 }
 
 #[test]
-fn d27_what_a_custom_kind_calls_metadata_holds_values_too() {
+fn what_a_custom_kind_calls_metadata_holds_values_too() {
     let list = changes_of_spec(
         ("example.com/v1", "Release"),
         "  a: 1\n  metadata: []\n",

@@ -11,7 +11,7 @@ fn edit(before: &str, wanted: &str) -> String {
 }
 
 #[test]
-fn ed_8_items_that_move_take_their_comments_along() {
+fn items_that_move_take_their_comments_along() {
     let before = "\
 containers:
   # the proxy goes first
@@ -41,7 +41,7 @@ containers:
 }
 
 #[test]
-fn st_1_comments_above_an_item_that_goes_stay_when_others_move() {
+fn comments_above_an_item_that_goes_stay_when_others_move() {
     let before = "\
 ports:
   # first
@@ -64,7 +64,7 @@ ports:
 }
 
 #[test]
-fn ed_8_a_renamed_item_keeps_its_comments() {
+fn a_renamed_item_keeps_its_comments() {
     let before =
         "c:\n- name: a # the one\n  image: x:1 # pinned\n  tty: true\n- name: b\n  image: y\n";
     assert_eq!(
@@ -77,7 +77,7 @@ fn ed_8_a_renamed_item_keeps_its_comments() {
 }
 
 #[test]
-fn st_1_full_line_comments_outlive_what_they_stood_above() {
+fn full_line_comments_outlive_what_they_stood_above() {
     let before = "data:\n  # about a\n  a: 1 # gone with it\n  # about b\n  b: 2\n";
     assert_eq!(
         edit(before, "data: {b: 3}"),
@@ -87,7 +87,7 @@ fn st_1_full_line_comments_outlive_what_they_stood_above() {
 }
 
 #[test]
-fn st_3_blocks_stay_blocks_and_folded_text_is_left_alone() {
+fn blocks_stay_blocks_and_folded_text_is_left_alone() {
     let before = "data:\n  a: >-\n    folded\n    text\n  b: |+ # keep\n    x\n\n  c: z\n";
     assert_eq!(
         edit(before, "data: {a: folded text, b: \"x\\n\\n\", c: q}"),
@@ -100,7 +100,7 @@ fn st_3_blocks_stay_blocks_and_folded_text_is_left_alone() {
 }
 
 #[test]
-fn st_4_new_lines_follow_the_habits_of_the_document() {
+fn new_lines_follow_the_habits_of_the_document() {
     let before = "metadata:\n    name: x\n    labels:\n        app: x\nspec:\n    list:\n    - a\n";
     assert_eq!(
         edit(
@@ -112,7 +112,7 @@ fn st_4_new_lines_follow_the_habits_of_the_document() {
 }
 
 #[test]
-fn st_4_new_lists_stand_as_far_in_as_the_others() {
+fn new_lists_stand_as_far_in_as_the_others() {
     let before = "metadata: {name: x}\nrules:\n    - verbs:\n          - get\n";
     assert_eq!(
         edit(
@@ -124,7 +124,7 @@ fn st_4_new_lists_stand_as_far_in_as_the_others() {
 }
 
 #[test]
-fn st_2_quotes_stay_and_what_a_reader_could_take_for_another_type_gets_them() {
+fn quotes_stay_and_what_a_reader_could_take_for_another_type_gets_them() {
     let before = "a: 'x'\nb: \"x\"\nc: x\nd: x\ne: x\nf: x\n";
     assert_eq!(
         edit(
@@ -136,7 +136,7 @@ fn st_2_quotes_stay_and_what_a_reader_could_take_for_another_type_gets_them() {
 }
 
 #[test]
-fn st_5_blank_lines_stay() {
+fn blank_lines_stay() {
     let before = "\n\na: 1\n\n\nb:\n\n  c: 1\n\n  d:\n  - x\n\n  - y\n\ne: 1\n\n";
     assert_eq!(
         edit(before, "{a: 2, b: {c: 2, d: [x, z]}, e: 2}"),
@@ -145,7 +145,7 @@ fn st_5_blank_lines_stay() {
 }
 
 #[test]
-fn st_6_a_new_key_goes_to_its_place_where_the_keys_have_an_order() {
+fn a_new_key_goes_to_its_place_where_the_keys_have_an_order() {
     let sorted = "labels:\n  a: 1\n  # of c\n  c: 1\n";
     assert_eq!(
         edit(sorted, "labels: {a: 1, b: 1, c: 1, d: 1}"),
@@ -159,7 +159,7 @@ fn st_6_a_new_key_goes_to_its_place_where_the_keys_have_an_order() {
 }
 
 #[test]
-fn ed_7_what_means_the_same_is_not_written_another_way() {
+fn what_means_the_same_is_not_written_another_way() {
     let odd = "mode:   0644\n'a':    yes\nt: ~\nn: 1_000\nl: [ a ,b ]\ntext: \"x\\\n  y\"\n";
     assert_eq!(
         edit(
@@ -171,7 +171,7 @@ fn ed_7_what_means_the_same_is_not_written_another_way() {
 }
 
 #[test]
-fn st_12_long_text_directives_and_tags_stay() {
+fn long_text_directives_and_tags_stay() {
     let long = "word ".repeat(60);
     let before = format!("%YAML 1.1\n---\na: {long}end\nb: !!str 1\nc: x\n");
     assert_eq!(
@@ -181,7 +181,7 @@ fn st_12_long_text_directives_and_tags_stay() {
 }
 
 #[test]
-fn st_3_a_block_at_the_end_of_a_text_without_a_line_break_takes_none_on() {
+fn a_block_at_the_end_of_a_text_without_a_line_break_takes_none_on() {
     assert_eq!(
         edit("a: 1\nb: |\n  x", "{a: 1, b: x, c: 2}"),
         "a: 1\nb: |-\n  x\nc: 2\n"
@@ -191,7 +191,7 @@ fn st_3_a_block_at_the_end_of_a_text_without_a_line_break_takes_none_on() {
 }
 
 #[test]
-fn st_1_a_comment_between_a_dash_and_its_item_stays() {
+fn a_comment_between_a_dash_and_its_item_stays() {
     assert_eq!(
         edit(
             "l:\n  -\n    # about it\n    a: 1\n    b: 2\n  - c: 3\n",
@@ -212,7 +212,7 @@ fn a_document_that_is_a_list_is_edited_as_well() {
 }
 
 #[test]
-fn st_7_framing_and_line_endings_stay() {
+fn framing_and_line_endings_stay() {
     assert_eq!(
         edit("---\r\nl:\r\n- a # x\r\n...\r\n", "l: [a, b]"),
         "---\r\nl:\r\n- a # x\r\n- b\r\n...\r\n"
@@ -224,7 +224,7 @@ fn st_7_framing_and_line_endings_stay() {
 }
 
 #[test]
-fn b040_new_items_in_lines_follow_their_neighbours_in_braces() {
+fn new_items_in_lines_follow_their_neighbours_in_braces() {
     let before = "env:\n  - {name: A, value: \"1\"}   # first\nargs: []\n";
     assert_eq!(
         edit(
@@ -251,7 +251,7 @@ fn b040_new_items_in_lines_follow_their_neighbours_in_braces() {
 }
 
 #[test]
-fn st_9_braces_stay_braces() {
+fn braces_stay_braces() {
     let before = "a: { \"k\": 1, \"l\": [1, 2] } # why\n";
     assert_eq!(
         edit(before, "a: {k: 2, l: [1, 2, 3], m: on1}"),
@@ -273,7 +273,7 @@ fn st_9_braces_stay_braces() {
 }
 
 #[test]
-fn st_11_anchors_are_not_expanded_by_an_edit_elsewhere() {
+fn anchors_are_not_expanded_by_an_edit_elsewhere() {
     let before = "x: &a {k: v}\ny:\n  <<: *a\n  z: 1\nw: *a\n";
     assert_eq!(
         edit(before, "x: {k: v}\ny: {k: v, z: 2}\nw: {k: v}"),
@@ -286,7 +286,7 @@ fn st_11_anchors_are_not_expanded_by_an_edit_elsewhere() {
 }
 
 #[test]
-fn st_11_what_can_no_longer_be_merged_is_written_out() {
+fn what_can_no_longer_be_merged_is_written_out() {
     let before = "x: &a {k: v, l: w}\ny:\n  <<: *a\n  k: z # own\nw: 1\n";
     assert_eq!(
         edit(before, "{w: 1, y: {k: z, l: w}}"),
@@ -299,7 +299,7 @@ fn st_11_what_can_no_longer_be_merged_is_written_out() {
 }
 
 #[test]
-fn st_8_other_documents_keep_their_bytes() {
+fn other_documents_keep_their_bytes() {
     let before = "a: 1\n---\n# odd   spacing\nb:   {x:  1}\n";
     let wanted = yaml::values("a: 2").unwrap().remove(0);
     assert_eq!(
@@ -309,7 +309,7 @@ fn st_8_other_documents_keep_their_bytes() {
 }
 
 #[test]
-fn d25_what_cannot_be_edited_safely_is_refused_with_its_line() {
+fn what_cannot_be_edited_safely_is_refused_with_its_line() {
     let cases = [
         ("a: 1\nb: 2\na: 3\n", 3),
         ("a: 1\nb: !custom x\n", 2),
@@ -343,7 +343,7 @@ fn d25_what_cannot_be_edited_safely_is_refused_with_its_line() {
 }
 
 #[test]
-fn ed_2_what_stands_between_brackets_on_lines_of_its_own_goes_and_comes_with_its_comment() {
+fn what_stands_between_brackets_on_lines_of_its_own_goes_and_comes_with_its_comment() {
     let map = "data: {\n  a: x,   # about a\n  b: z   # about b\n}\n";
     assert_eq!(
         edit(map, "data: {a: x}"),
@@ -389,7 +389,7 @@ fn ed_2_what_stands_between_brackets_on_lines_of_its_own_goes_and_comes_with_its
 }
 
 #[test]
-fn st_6_a_new_key_of_json_in_lines_is_indented_as_its_neighbours_are() {
+fn a_new_key_of_json_in_lines_is_indented_as_its_neighbours_are() {
     assert_eq!(
         edit("{\n\t\"a\": 1,\n\t\"b\": 2\n}\n", "{a: 1, b: 2, c: 3}"),
         "{\n\t\"a\": 1,\n\t\"b\": 2,\n\t\"c\": 3\n}\n"

@@ -132,7 +132,7 @@ proptest! {
     })]
 
     #[test]
-    fn e5_e6_every_refusal_is_explained_and_its_fix_lands_the_object(
+    fn every_refusal_is_explained_and_its_fix_lands_the_object(
         held in proptest::collection::vec(case(), 1..4),
         wanted in proptest::collection::vec(case(), 1..4),
     ) {

@@ -29,7 +29,7 @@ fn texts_that_kubernetes_does_not_take_are_not_read() {
 }
 
 #[test]
-fn d25_a_document_with_something_uncertain_is_read_and_not_edited() {
+fn a_document_with_something_uncertain_is_read_and_not_edited() {
     for (text, problem) in [
         (
             "a: 1\na: 2\n",

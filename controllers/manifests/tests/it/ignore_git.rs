@@ -165,7 +165,7 @@ fn repository(copies: usize) -> tempfile::TempDir {
 }
 
 #[test]
-fn sc_16_git_and_we_ignore_the_same_paths() {
+fn git_and_we_ignore_the_same_paths() {
     let root = repository(COPIES);
     let config = ProptestConfig {
         cases: 40,

@@ -59,7 +59,7 @@ fn with_kustomize(mut bed: Bed) -> Bed {
 }
 
 #[test]
-fn ix_7_a_document_is_the_object_that_it_is_built_to() {
+fn a_document_is_the_object_that_it_is_built_to() {
     let mut bed = root("");
     assert_eq!(bed.mirror(&web(1, "nginx:1.0")), Vec::<String>::new());
     assert_eq!(
@@ -69,7 +69,7 @@ fn ix_7_a_document_is_the_object_that_it_is_built_to() {
 }
 
 #[test]
-fn ov_2_a_value_goes_to_the_entry_that_supplies_it() {
+fn a_value_goes_to_the_entry_that_supplies_it() {
     let mut bed = root(
         "images:\n- name: nginx # pinned\n  newTag: '1.1'\nreplicas:\n- name: web\n  count: 2\n",
     );
@@ -86,7 +86,7 @@ fn ov_2_a_value_goes_to_the_entry_that_supplies_it() {
 }
 
 #[test]
-fn ro_2_a_field_of_a_base_is_refused_with_its_line_and_an_image_is_overridden() {
+fn a_field_of_a_base_is_refused_with_its_line_and_an_image_is_overridden() {
     let mut bed = overlay("");
     let changed = web(1, "nginx:1.0").replace(
         "name: web\n        image",
@@ -108,7 +108,7 @@ fn ro_2_a_field_of_a_base_is_refused_with_its_line_and_an_image_is_overridden() 
 }
 
 #[test]
-fn rg_2_a_new_object_goes_beside_the_root_and_is_listed() {
+fn a_new_object_goes_beside_the_root_and_is_listed() {
     let mut bed = root("");
     let lines = bed.mirror(&config("settings", "a"));
     assert_eq!(
@@ -133,7 +133,7 @@ fn rg_2_a_new_object_goes_beside_the_root_and_is_listed() {
 }
 
 #[test]
-fn ov_9_a_new_object_that_an_entry_would_override_is_refused_and_its_neighbour_is_not() {
+fn a_new_object_that_an_entry_would_override_is_refused_and_its_neighbour_is_not() {
     let mut bed = root("images:\n- name: busybox\n  newTag: '1'\n");
     let job = "apiVersion: v1\nkind: Pod\nmetadata: {name: once, namespace: demo}\nspec:\n  containers:\n  - name: a\n    image: busybox:2\n";
     let before = bed.clone();
@@ -148,7 +148,7 @@ fn ov_9_a_new_object_that_an_entry_would_override_is_refused_and_its_neighbour_i
 }
 
 #[test]
-fn ns_1_a_namespace_is_written_where_the_kustomization_gives_another_or_none() {
+fn a_namespace_is_written_where_the_kustomization_gives_another_or_none() {
     let mut bed = root("");
     bed.put("apps/kustomization.yaml", "resources:\n- web.yaml\n");
     bed.mirror(&config("settings", "a"));
@@ -162,7 +162,7 @@ fn ns_1_a_namespace_is_written_where_the_kustomization_gives_another_or_none() {
 }
 
 #[test]
-fn pl_6_a_folder_with_several_roots_takes_edits_and_no_new_objects() {
+fn a_folder_with_several_roots_takes_edits_and_no_new_objects() {
     let mut bed = Bed::new();
     for (name, namespace) in [("dev", "dev"), ("prod", "demo")] {
         bed.put(
@@ -181,7 +181,7 @@ fn pl_6_a_folder_with_several_roots_takes_edits_and_no_new_objects() {
 }
 
 #[test]
-fn a4_3_a_document_of_two_builds_is_refused_and_an_overlays_own_entry_is_not() {
+fn a_document_of_two_builds_is_refused_and_an_overlays_own_entry_is_not() {
     let mut bed = Bed::new()
         .with("apps/base/kustomization.yaml", "resources: [web.yaml]\n")
         .with("apps/base/web.yaml", WEB);
@@ -203,7 +203,7 @@ fn a4_3_a_document_of_two_builds_is_refused_and_an_overlays_own_entry_is_not() {
 }
 
 #[test]
-fn a4_3_a_build_elsewhere_that_would_change_too_refuses_and_one_alone_does_not() {
+fn a_build_elsewhere_that_would_change_too_refuses_and_one_alone_does_not() {
     let with_reader = |names: &[&str]| {
         let mut bed = root("");
         for name in names {
@@ -220,7 +220,7 @@ fn a4_3_a_build_elsewhere_that_would_change_too_refuses_and_one_alone_does_not()
 }
 
 #[test]
-fn rg_4_a_file_that_a_kustomization_above_lists_is_not_taken_from_it() {
+fn a_file_that_a_kustomization_above_lists_is_not_taken_from_it() {
     let files = |listed: &str| {
         Bed::new()
             .with("kustomization.yaml", &format!("resources: [{listed}]\n"))
@@ -238,7 +238,7 @@ fn rg_4_a_file_that_a_kustomization_above_lists_is_not_taken_from_it() {
 }
 
 #[test]
-fn rg_6_a_root_is_made_for_a_folder_that_is_to_have_one() {
+fn a_root_is_made_for_a_folder_that_is_to_have_one() {
     let mut bed = with_kustomize(Bed::new().with("apps/old/a.yaml", &config("a", "x")));
     bed.mirror(&config("b", "y"));
     assert_eq!(
@@ -250,7 +250,7 @@ fn rg_6_a_root_is_made_for_a_folder_that_is_to_have_one() {
 }
 
 #[test]
-fn rg_7_a_path_outside_of_the_root_is_refused_only_where_the_folder_is_to_be_built() {
+fn a_path_outside_of_the_root_is_refused_only_where_the_folder_is_to_be_built() {
     let bed = |use_kustomize| {
         let mut bed = Bed::new()
             .with("apps/sub/kustomization.yaml", "resources: [a.yaml]\n")
@@ -272,7 +272,7 @@ fn rg_7_a_path_outside_of_the_root_is_refused_only_where_the_folder_is_to_be_bui
 }
 
 #[test]
-fn dl_6_a_sweep_takes_out_files_and_what_lists_them() {
+fn a_sweep_takes_out_files_and_what_lists_them() {
     let mut bed = root("");
     bed.put(
         "apps/kustomization.yaml",
@@ -295,7 +295,7 @@ fn dl_6_a_sweep_takes_out_files_and_what_lists_them() {
 }
 
 #[test]
-fn sc_12_a_patch_file_is_no_document_and_what_it_supplies_is_refused() {
+fn a_patch_file_is_no_document_and_what_it_supplies_is_refused() {
     let patch =
         "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec: {replicas: 7}\n";
     let mut bed = root("patches: [{path: patch.yaml}]\n").with("apps/patch.yaml", patch);
@@ -307,7 +307,7 @@ fn sc_12_a_patch_file_is_no_document_and_what_it_supplies_is_refused() {
 }
 
 #[test]
-fn cg_3_a_generated_config_map_is_edited_where_its_value_comes_from() {
+fn a_generated_config_map_is_edited_where_its_value_comes_from() {
     let mut bed = root(
         "generatorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: settings\n  literals:\n  - key=a # first\n",
     );
@@ -319,7 +319,7 @@ fn cg_3_a_generated_config_map_is_edited_where_its_value_comes_from() {
 }
 
 #[test]
-fn rt_1_a_token_in_a_build_is_never_overwritten() {
+fn a_token_in_a_build_is_never_overwritten() {
     let mut bed = root("images:\n- name: nginx\n  newTag: ${TAG}\n");
     let refusal = bed.refused(&web(1, "nginx:3"));
     assert_eq!(refusal.code, RefusalCode::RenderDoesNotMatchLive);
@@ -331,7 +331,7 @@ fn rt_1_a_token_in_a_build_is_never_overwritten() {
 }
 
 #[test]
-fn d54_a_root_that_names_another_namespace_relocates_the_object() {
+fn a_root_that_names_another_namespace_relocates_the_object() {
     let mut bed = root("");
     bed.put(
         "apps/kustomization.yaml",
@@ -344,7 +344,7 @@ fn d54_a_root_that_names_another_namespace_relocates_the_object() {
 }
 
 #[test]
-fn cg_11_a_generated_config_map_goes_with_its_entry_and_its_inputs() {
+fn a_generated_config_map_goes_with_its_entry_and_its_inputs() {
     let generator = "generatorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: settings\n  envs: [own.env, shared.env]\n- name: other\n  envs: [shared.env]\n";
     let mut bed = root(generator)
         .with("apps/own.env", "key=a\n")
@@ -357,7 +357,7 @@ fn cg_11_a_generated_config_map_goes_with_its_entry_and_its_inputs() {
 }
 
 #[test]
-fn dp_1_dp_3_an_inherited_object_goes_by_a_patch_and_comes_back() {
+fn an_inherited_object_goes_by_a_patch_and_comes_back() {
     let mut bed = overlay("");
     let before = bed.clone();
     let outcome = bed.apply(&[removal(deployment())]);
@@ -378,7 +378,7 @@ fn dp_1_dp_3_an_inherited_object_goes_by_a_patch_and_comes_back() {
 }
 
 #[test]
-fn dp_4_an_edited_patch_is_not_taken_back_and_nothing_is_written() {
+fn an_edited_patch_is_not_taken_back_and_nothing_is_written() {
     let mut bed = overlay("");
     bed.apply(&[removal(deployment())]);
     let path = "apps/deployment-web-delete.yaml";
@@ -390,7 +390,7 @@ fn dp_4_an_edited_patch_is_not_taken_back_and_nothing_is_written() {
 }
 
 #[test]
-fn dp_3_an_object_that_cannot_come_back_as_it_is_stays_away() {
+fn an_object_that_cannot_come_back_as_it_is_stays_away() {
     let mut bed = overlay("");
     bed.apply(&[removal(deployment())]);
     let refusal = bed.refused(&web(1, "nginx:1.0").replace("app: web", "app: shop"));
@@ -398,7 +398,7 @@ fn dp_3_an_object_that_cannot_come_back_as_it_is_stays_away() {
 }
 
 #[test]
-fn dl_13_a_count_goes_with_its_last_workload_and_a_patch_refuses() {
+fn a_count_goes_with_its_last_workload_and_a_patch_refuses() {
     let count = "replicas:\n- name: web\n  count: 2\n";
     let more = |entries: &str| {
         let mut bed = root(entries);
@@ -425,7 +425,7 @@ fn dl_13_a_count_goes_with_its_last_workload_and_a_patch_refuses() {
 }
 
 #[test]
-fn rv_6_a_new_object_that_would_be_built_otherwise_names_the_line_that_does_it() {
+fn a_new_object_that_would_be_built_otherwise_names_the_line_that_does_it() {
     let mut bed = root("labels:\n- pairs: {team: shop}\n");
     let refusal = bed.refused(&config("settings", "a"));
     let at = refusal.at.unwrap();
@@ -443,7 +443,7 @@ fn rv_6_a_new_object_that_would_be_built_otherwise_names_the_line_that_does_it()
 }
 
 #[test]
-fn a4_3_a_document_of_two_builds_does_not_go() {
+fn a_document_of_two_builds_does_not_go() {
     let mut bed = Bed::new()
         .with(
             "apps/base/kustomization.yaml",
@@ -466,7 +466,7 @@ fn a4_3_a_document_of_two_builds_does_not_go() {
 }
 
 #[test]
-fn dl_8_an_object_of_a_hidden_file_is_not_taken_out_unseen() {
+fn an_object_of_a_hidden_file_is_not_taken_out_unseen() {
     let mut bed = root("");
     bed.put(
         "apps/kustomization.yaml",
@@ -489,7 +489,7 @@ fn dl_8_an_object_of_a_hidden_file_is_not_taken_out_unseen() {
 }
 
 #[test]
-fn dl_6_a_document_of_two_builds_goes_when_both_objects_do() {
+fn a_document_of_two_builds_goes_when_both_objects_do() {
     let bare = |name: &str| config(name, "x").replace("  namespace: demo\n", "");
     let mut bed = Bed::new()
         .with(

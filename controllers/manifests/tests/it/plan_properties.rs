@@ -180,7 +180,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn pi_6_rp_1_st_10_a_batch_gives_the_same_bytes_whatever_its_order_and_settles(
+    fn a_batch_gives_the_same_bytes_whatever_its_order_and_settles(
         present in proptest::collection::vec(manifest(), 0..10),
         wanted in proptest::collection::vec(manifest(), 0..8),
         removed in proptest::collection::vec(manifest(), 0..4),

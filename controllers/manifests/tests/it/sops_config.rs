@@ -88,7 +88,7 @@ impl Repository {
 }
 
 #[test]
-fn d22b_the_configuration_that_we_brought_follows_the_target() {
+fn the_configuration_that_we_brought_follows_the_target() {
     let (one, two) = (NewIdentity::generate(), NewIdentity::generate());
     let mut repository = Repository::default();
     repository.encrypt("first", &[&one]);
@@ -104,7 +104,7 @@ fn d22b_the_configuration_that_we_brought_follows_the_target() {
 }
 
 #[test]
-fn d22b_a_configuration_that_a_person_edited_is_theirs() {
+fn a_configuration_that_a_person_edited_is_theirs() {
     let (one, two) = (NewIdentity::generate(), NewIdentity::generate());
     let mut repository = Repository::default();
     repository.encrypt("first", &[&one]);
@@ -122,7 +122,7 @@ fn d22b_a_configuration_that_a_person_edited_is_theirs() {
 }
 
 #[test]
-fn d22c_what_is_written_because_nothing_proves_it_is_counted_apart() {
+fn what_is_written_because_nothing_proves_it_is_counted_apart() {
     let (one, two) = (NewIdentity::generate(), NewIdentity::generate());
     let mut repository = Repository::default();
     repository.encrypt("first", &[&one]);
@@ -144,7 +144,7 @@ fn d22c_what_is_written_because_nothing_proves_it_is_counted_apart() {
 }
 
 #[test]
-fn d22b_a_configuration_that_cannot_be_read_is_not_taken_for_none() {
+fn a_configuration_that_cannot_be_read_is_not_taken_for_none() {
     let one = NewIdentity::generate();
     let texts: [&[u8]; 3] = [b"creation_rules: {}\n", b"creation_rules: [\n", &[0xff]];
     for text in texts {

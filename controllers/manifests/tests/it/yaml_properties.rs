@@ -322,7 +322,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn ed_2_a_random_change_reads_back_under_another_parser(
+    fn a_random_change_reads_back_under_another_parser(
         object in object(),
         choices in proptest::collection::vec(any::<u8>(), 8..64),
         changes in proptest::collection::vec(any::<u8>(), 4..24),
@@ -353,7 +353,7 @@ proptest! {
     }
 
     #[test]
-    fn ed_2_one_changed_value_changes_one_line(
+    fn one_changed_value_changes_one_line(
         object in object(),
         choices in proptest::collection::vec(any::<u8>(), 8..64),
         pick in any::<prop::sample::Index>(),
@@ -375,7 +375,7 @@ proptest! {
     }
 
     #[test]
-    fn ed_9_a_new_document_reads_back_under_another_parser(object in object()) {
+    fn a_new_document_reads_back_under_another_parser(object in object()) {
         let text = yaml::canonical(&object);
         prop_assert_eq!(judge(&text), Some(Value::Object(object.clone())), "{}", text);
         prop_assert_eq!(yaml::values(&text).unwrap(), vec![Value::Object(object)]);

@@ -34,7 +34,7 @@ fn withheld(live: &LiveObject) -> Vec<String> {
 }
 
 #[test]
-fn d20_takes_out_what_the_server_owns_and_keeps_every_other_field() {
+fn takes_out_what_the_server_owns_and_keeps_every_other_field() {
     let object = live(
         "",
         "configmaps",
@@ -95,7 +95,7 @@ fn an_item_of_a_list_answer_gets_its_type() {
 }
 
 #[test]
-fn pj_4_a_map_that_loses_its_last_entry_is_absent() {
+fn a_map_that_loses_its_last_entry_is_absent() {
     let object = live(
         "",
         "configmaps",
@@ -120,7 +120,7 @@ fn service(spec: &Value, fields: &Value) -> LiveObject {
 }
 
 #[test]
-fn d20_allocated_addresses_and_ports_go_and_those_that_a_person_set_stay() {
+fn allocated_addresses_and_ports_go_and_those_that_a_person_set_stay() {
     let spec = json!({"clusterIP": "10.0.0.7", "clusterIPs": ["10.0.0.7"], "ipFamilies": ["IPv4"],
         "ports": [{"port": 80, "protocol": "TCP", "nodePort": 30001}, {"port": 81, "protocol": "TCP", "nodePort": 30002}]});
     let set = json!({"f:ports": {"k:{\"port\":81,\"protocol\":\"TCP\"}": {"f:nodePort": {}}}});
@@ -139,7 +139,7 @@ fn d20_allocated_addresses_and_ports_go_and_those_that_a_person_set_stay() {
 }
 
 #[test]
-fn d20_a_headless_service_stays_headless() {
+fn a_headless_service_stays_headless() {
     let object = service(
         &json!({"clusterIP": "None", "clusterIPs": ["None"]}),
         &json!({}),
@@ -151,7 +151,7 @@ fn d20_a_headless_service_stays_headless() {
 }
 
 #[test]
-fn d20_a_custom_kind_named_service_keeps_its_fields() {
+fn a_custom_kind_named_service_keeps_its_fields() {
     let object = live(
         "serving.knative.dev",
         "services",
@@ -162,7 +162,7 @@ fn d20_a_custom_kind_named_service_keeps_its_fields() {
 }
 
 #[test]
-fn d20_a_bound_volume_goes_and_a_chosen_one_stays() {
+fn a_bound_volume_goes_and_a_chosen_one_stays() {
     let claim = |manager: &str| {
         live(
             "",
@@ -181,7 +181,7 @@ fn d20_a_bound_volume_goes_and_a_chosen_one_stays() {
 }
 
 #[test]
-fn d20_an_injected_ca_goes_only_where_the_injector_says_so() {
+fn an_injected_ca_goes_only_where_the_injector_says_so() {
     let hook = |annotations: Value| {
         live(
             "admissionregistration.k8s.io",
@@ -203,7 +203,7 @@ fn d20_an_injected_ca_goes_only_where_the_injector_says_so() {
 }
 
 #[test]
-fn d20_a_namespace_has_no_spec_of_its_own() {
+fn a_namespace_has_no_spec_of_its_own() {
     let object = live(
         "",
         "namespaces",
@@ -217,7 +217,7 @@ fn d20_a_namespace_has_no_spec_of_its_own() {
 }
 
 #[test]
-fn d21_objects_that_nobody_meant_are_left_out() {
+fn objects_that_nobody_meant_are_left_out() {
     let configmap = |name: &str, extra: Value| {
         let mut metadata = json!({"name": name, "namespace": "n"});
         metadata
@@ -284,7 +284,7 @@ fn managed(manager: &str, subresource: &str, fields: Value) -> Value {
 }
 
 #[test]
-fn d27a_replicas_that_a_controller_scaled_are_nobodys() {
+fn replicas_that_a_controller_scaled_are_nobodys() {
     let replicas = json!({"f:spec": {"f:replicas": {}}});
     let deployment = |managers: Value| {
         live(
@@ -325,7 +325,7 @@ fn d27a_replicas_that_a_controller_scaled_are_nobodys() {
 }
 
 #[test]
-fn d27_address_families_that_nobody_asked_for_are_filled_in() {
+fn address_families_that_nobody_asked_for_are_filled_in() {
     let service = |fields: Value| {
         live(
             "",
@@ -381,7 +381,7 @@ fn records_hold_objects_as_they_are_and_no_digest_of_what_is_withheld() {
 }
 
 #[test]
-fn rv_7_an_object_that_is_nested_too_deeply_to_be_read_again_is_left_out_by_name() {
+fn an_object_that_is_nested_too_deeply_to_be_read_again_is_left_out_by_name() {
     let nested = |levels: usize| {
         let below = (2..levels).fold(json!(1), |below, _| json!({ "a": below }));
         live(

@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn d36_without_flags_a_call_has_two_minutes_a_cycle_five_and_a_first_fetch_fifteen() {
+    fn without_flags_a_call_has_two_minutes_a_cycle_five_and_a_first_fetch_fifteen() {
         let git = Only::parse_from(["operator"]).git;
         let minutes = |count: u64| Duration::from_secs(60 * count);
         assert_eq!(git.git_call_timeout, minutes(2));

@@ -120,7 +120,7 @@ fn secret(data: &str) -> String {
 }
 
 #[test]
-fn d22_se_3_a_secret_is_encrypted_read_by_sops_and_left_alone_until_it_changes() {
+fn a_secret_is_encrypted_read_by_sops_and_left_alone_until_it_changes() {
     let person = Person::new();
     let keys = ["--age-recipient", person.recipient.as_str()];
     let identity = ["--age-identity", "key.txt"];
@@ -164,7 +164,7 @@ fn d22_se_3_a_secret_is_encrypted_read_by_sops_and_left_alone_until_it_changes()
 }
 
 #[test]
-fn d57_se_1_without_a_key_the_secret_is_refused_and_the_rest_lands() {
+fn without_a_key_the_secret_is_refused_and_the_rest_lands() {
     let person = Person::new();
     let app = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: app, namespace: team-a}\ndata: {a: \"1\"}\n";
     person.put("live.yaml", &format!("{}{app}", secret("")));
@@ -176,7 +176,7 @@ fn d57_se_1_without_a_key_the_secret_is_refused_and_the_rest_lands() {
 }
 
 #[test]
-fn se_7_a_plain_secret_in_git_is_replaced_by_an_encrypted_file() {
+fn a_plain_secret_in_git_is_replaced_by_an_encrypted_file() {
     let person = Person::new();
     let app = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: app\n  namespace: team-a\n";
     let plain = secret("").replace("  resourceVersion: \"7\"\n", "");
@@ -191,7 +191,7 @@ fn se_7_a_plain_secret_in_git_is_replaced_by_an_encrypted_file() {
 }
 
 #[test]
-fn d22b_a_rule_above_the_folder_says_for_whom_a_new_file_is() {
+fn a_rule_above_the_folder_says_for_whom_a_new_file_is() {
     let person = Person::new();
     let other = NewIdentity::generate().recipient().as_str().to_owned();
     let rule = format!("creation_rules:\n  - age: {},{other}\n", person.recipient);

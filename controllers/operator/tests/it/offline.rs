@@ -121,7 +121,7 @@ fn plan_tells_programs_where_an_object_would_land() {
 }
 
 #[test]
-fn d59_plan_removes_and_keeps_by_the_prune_mode() {
+fn plan_removes_and_keeps_by_the_prune_mode() {
     let dir = repository(&[("apps/x.yaml", APP)]);
     let object = dir.path().join("gone.json");
     fs::write(&object, live("info")).unwrap();
@@ -229,7 +229,7 @@ fn what_is_wrong_with_the_input_is_told_and_ends_with_2() {
 }
 
 #[test]
-fn d58a_an_unknown_kind_is_refused_until_its_definition_is_given() {
+fn an_unknown_kind_is_refused_until_its_definition_is_given() {
     let dir = repository(&[]);
     let widget = "apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: w, namespace: team-a}\nspec: {size: 1}\n";
     fs::write(dir.path().join("crd.yaml"), WIDGETS).unwrap();
@@ -282,7 +282,7 @@ fn analyze_judges_the_folder_and_finds_the_ones_that_would_do() {
 }
 
 #[test]
-fn sc_7_links_and_other_repositories_are_not_followed() {
+fn links_and_other_repositories_are_not_followed() {
     let dir = repository(&[
         ("real/x.yaml", APP),
         ("module/.git", "gitdir: elsewhere\n"),
@@ -316,7 +316,7 @@ fn line_with(text: &str, content: &str) -> usize {
 }
 
 #[test]
-fn e5_plan_explains_a_refusal_down_to_the_line_and_the_change_that_lifts_it() {
+fn plan_explains_a_refusal_down_to_the_line_and_the_change_that_lifts_it() {
     let templated = APP.replace("info #", "${LEVEL} #");
     let dir = repository(&[("apps/x.yaml", &templated)]);
     let words = ["plan", "--path", "apps", "--upsert", "-"];
@@ -362,7 +362,7 @@ fn e5_plan_explains_a_refusal_down_to_the_line_and_the_change_that_lifts_it() {
 }
 
 #[test]
-fn e5_plan_tells_nothing_of_a_secret() {
+fn plan_tells_nothing_of_a_secret() {
     let dir = repository(&[]);
     let secret = "{\"apiVersion\": \"v1\", \"kind\": \"Secret\", \"metadata\": {\"name\": \"s\", \"namespace\": \"team-a\"}, \"data\": {\"p\": \"aHVudGVyMg==\"}}";
     for held in [None, Some("apps/s.yaml")] {
@@ -388,7 +388,7 @@ fn e5_plan_tells_nothing_of_a_secret() {
 }
 
 #[test]
-fn e5_plan_gives_each_issue_of_a_folder_its_line_and_its_fix() {
+fn plan_gives_each_issue_of_a_folder_its_line_and_its_fix() {
     let dir = repository(&[
         ("apps/a.yaml", APP),
         ("apps/copy.yaml", APP),
@@ -420,7 +420,7 @@ fn e5_plan_gives_each_issue_of_a_folder_its_line_and_its_fix() {
 }
 
 #[test]
-fn d27a_plan_shows_the_replicas_that_an_autoscaler_has_taken_over() {
+fn plan_shows_the_replicas_that_an_autoscaler_has_taken_over() {
     let written = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: team-a\nspec:\n  replicas: 2\n";
     let dir = repository(&[("apps/web.yaml", written)]);
     let live = "{\"apiVersion\": \"apps/v1\", \"kind\": \"Deployment\", \"metadata\": {\"name\": \"web\", \"namespace\": \"team-a\", \"managedFields\": [{\"manager\": \"kube-controller-manager\", \"operation\": \"Update\", \"subresource\": \"scale\", \"fieldsV1\": {\"f:spec\": {\"f:replicas\": {}}}}]}, \"spec\": {\"replicas\": 5}}";
@@ -457,7 +457,7 @@ fn wrong_input(dir: &Path, words: &[&str], input: &str) -> String {
 const ALWAYS: &str = "apiVersion: configbutler.ai/v1alpha3\nkind: GitTarget\nmetadata: {name: t}\nspec: {path: apps, prune: {mode: Always}}\n";
 
 #[test]
-fn dl_1_what_is_absent_counts_from_a_complete_snapshot_only() {
+fn what_is_absent_counts_from_a_complete_snapshot_only() {
     let dir = repository(&[("apps/x.yaml", APP), ("always.yaml", ALWAYS)]);
     let words = [
         "plan",
@@ -577,7 +577,7 @@ fn a_target_is_read_strictly() {
 }
 
 #[test]
-fn d54_the_namespace_of_the_target_counts_where_documents_carry_none() {
+fn the_namespace_of_the_target_counts_where_documents_carry_none() {
     let bare = |namespace: &str| {
         format!(
             "kind: GitTarget\nmetadata: {{namespace: {namespace}}}\nspec: {{path: apps, serializeNamespace: false}}\n"
@@ -624,7 +624,7 @@ fn a_sensitive_type_that_does_not_exist_is_refused() {
 }
 
 #[test]
-fn d21_what_is_never_mirrored_is_left_out() {
+fn what_is_never_mirrored_is_left_out() {
     let lease = "apiVersion: coordination.k8s.io/v1\nkind: Lease\nmetadata: {name: l, namespace: a}\nspec: {}\n";
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: a}\nspec: {}\n";
     let save = "apiVersion: configbutler.ai/v1alpha3\nkind: CommitRequest\nmetadata: {name: s, namespace: a}\nspec: {}\n";
@@ -751,7 +751,7 @@ fn issues(report: &Value) -> Vec<String> {
 }
 
 #[test]
-fn sc_9_a_file_that_no_path_can_name_is_refused_by_its_name() {
+fn a_file_that_no_path_can_name_is_refused_by_its_name() {
     use std::os::unix::ffi::OsStrExt as _;
     let dir = repository(&[("apps/b/ok.txt", "")]);
     let apps = dir.path().join("apps");
@@ -919,7 +919,7 @@ fn what_belongs_to_git_itself_is_no_repository() {
 }
 
 #[test]
-fn d21_pj_9_the_removal_of_what_is_left_out_leaves_its_document() {
+fn the_removal_of_what_is_left_out_leaves_its_document() {
     let dir = repository(&[("apps/x.yaml", APP)]);
     let words = [
         "plan",
@@ -954,7 +954,7 @@ fn d21_pj_9_the_removal_of_what_is_left_out_leaves_its_document() {
 }
 
 #[test]
-fn d20_a_live_object_without_its_managers_is_told() {
+fn a_live_object_without_its_managers_is_told() {
     let dir = repository(&[]);
     for (more, is_told) in [("", true), (", managedFields: []", false)] {
         let service = format!(
@@ -973,7 +973,7 @@ fn d20_a_live_object_without_its_managers_is_told() {
 }
 
 #[test]
-fn dl_1_a_snapshot_of_something_else_sweeps_nothing() {
+fn a_snapshot_of_something_else_sweeps_nothing() {
     let target = "kind: GitTarget\nspec: {path: apps, prune: {mode: Always}}\n";
     let dir = repository(&[("apps/x.yaml", APP), ("target", target)]);
     let words = "plan --target target --snapshot - --collection configmaps@team-a --write";
@@ -1004,7 +1004,7 @@ fn plan_takes_objects_of_json_one_after_the_other() {
 }
 
 #[test]
-fn ro_3_ro_4_a_value_of_a_secret_that_the_build_overrides_is_refused() {
+fn a_value_of_a_secret_that_the_build_overrides_is_refused() {
     let secret = |labels: &str, content: &str| {
         format!(
             "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a{labels}}}\n{content}\n"
@@ -1051,7 +1051,7 @@ fn ro_3_ro_4_a_value_of_a_secret_that_the_build_overrides_is_refused() {
 }
 
 #[test]
-fn ro_3_a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_lands() {
+fn a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_lands() {
     let secret = |metadata: &str, content: &str| {
         format!(
             "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a{metadata}}}\n{content}\n"
@@ -1098,7 +1098,7 @@ fn ro_3_a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_
 }
 
 #[test]
-fn ro_3_a_patch_is_blamed_for_what_it_takes_out_of_the_form_that_is_written_and_for_nothing_else() {
+fn a_patch_is_blamed_for_what_it_takes_out_of_the_form_that_is_written_and_for_nothing_else() {
     let secret = |(metadata, content): (&str, &str)| {
         format!(
             "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a{metadata}}}\n{content}\n"
@@ -1147,7 +1147,7 @@ fn ro_3_a_patch_is_blamed_for_what_it_takes_out_of_the_form_that_is_written_and_
 }
 
 #[test]
-fn d56_a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
+fn a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
     let secret = |content: &str| {
         format!(
             "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a}}\n{content}\n"
@@ -1192,7 +1192,7 @@ fn a_file_on_which_the_parser_panics_is_refused_with_its_line_and_without_noise(
 }
 
 #[test]
-fn d22b_the_recipients_of_the_target_apply() {
+fn the_recipients_of_the_target_apply() {
     let theirs = sops::NewIdentity::generate().recipient().to_string();
     let secret = APP.replace("ConfigMap", "Secret");
     for (extracts, more, recipients) in [
@@ -1221,7 +1221,7 @@ fn d22b_the_recipients_of_the_target_apply() {
 }
 
 #[test]
-fn d53_an_object_that_is_there_and_left_out_keeps_its_document() {
+fn an_object_that_is_there_and_left_out_keeps_its_document() {
     let owner = "metadata:\n  ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: a, uid: u, controller: true}]\n";
     let dir = repository(&[("apps/x.yaml", APP), ("gone.yaml", APP)]);
     let words: Vec<_> = "plan --path apps --upsert - --remove gone.yaml -o json"

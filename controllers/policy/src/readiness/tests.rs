@@ -440,7 +440,7 @@ fn a_watch_that_is_tried_again_needs_nobody() {
 }
 
 #[test]
-fn rf_5_the_layout_is_told_and_holds_nothing_back() {
+fn the_layout_is_told_and_holds_nothing_back() {
     let folder = |path: &str| FolderPath::new(path).unwrap();
     let root = |bases: &[&str]| {
         Layout::Kustomized(RenderRoot {

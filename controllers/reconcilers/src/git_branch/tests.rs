@@ -413,7 +413,7 @@ fn a_parent_that_is_back_is_reported_until_what_was_held_is_out() {
 }
 
 #[test]
-fn d33_a_branch_whose_journal_is_not_read_yet_is_not_ready_and_says_why() {
+fn a_branch_whose_journal_is_not_read_yet_is_not_ready_and_says_why() {
     let mut waits = view(Publication::Healthy);
     waits.journal = JournalState::Unread { since: NOW };
     let observed = Observed {
@@ -431,7 +431,7 @@ fn d33_a_branch_whose_journal_is_not_read_yet_is_not_ready_and_says_why() {
 }
 
 #[test]
-fn d33_a_journal_that_fails_is_told_and_holds_nothing_up() {
+fn a_journal_that_fails_is_told_and_holds_nothing_up() {
     let journal = |observed: &Observed| {
         let decision = decision(observed);
         let all = decision.status.conditions;

@@ -441,7 +441,7 @@ fn resolved(placement: Value, layout: Option<LayoutView>) -> Observed {
 }
 
 #[test]
-fn rf_5_placement_is_dated_by_the_change_also_over_a_restart() {
+fn placement_is_dated_by_the_change_also_over_a_restart() {
     let overlay = Layout::Kustomized(RenderRoot {
         folder: FolderPath::new("apps").unwrap(),
         below: ".".to_owned(),
@@ -517,7 +517,7 @@ fn rf_5_placement_is_dated_by_the_change_also_over_a_restart() {
 }
 
 #[test]
-fn rf_5_several_roots_are_no_mode_and_no_stall() {
+fn several_roots_are_no_mode_and_no_stall() {
     let roots = ["apps/prod", "apps/test"].map(|path| FolderPath::new(path).unwrap());
     let layout = LayoutView {
         layout: Layout::Ambiguous {
@@ -594,7 +594,7 @@ fn a_request_for_a_fresh_look_is_answered_and_acted_on() {
 }
 
 #[test]
-fn d13_windows_have_their_defaults() {
+fn windows_have_their_defaults() {
     let window = |commit: Value| {
         let object = target(
             "team-a/apps",
@@ -617,7 +617,7 @@ fn d13_windows_have_their_defaults() {
 }
 
 #[test]
-fn pl_14_placement_is_validated_and_every_field_at_fault_is_named() {
+fn placement_is_validated_and_every_field_at_fault_is_named() {
     let observed = |placement: Value| {
         with_subject(running(), |subject| {
             let spec = json!({"spec": {"placement": placement}});
@@ -656,7 +656,7 @@ fn pl_14_placement_is_validated_and_every_field_at_fault_is_named() {
 }
 
 #[test]
-fn b077_where_documents_carry_no_namespace_the_branch_writer_is_told_of_all_that_feed_the_folder() {
+fn where_documents_carry_no_namespace_the_branch_writer_is_told_of_all_that_feed_the_folder() {
     let fed_from = |written: Option<bool>, namespaces: &[&str]| {
         let mut observed = with_subject(running(), |subject| {
             let spec = json!({"spec": {"serializeNamespace": written}});
@@ -707,7 +707,7 @@ fn encryption_context(stamp: &str) -> Prepared {
 }
 
 #[test]
-fn d22b_other_keys_are_another_order_and_the_branch_writer_is_told_by_their_stamp() {
+fn other_keys_are_another_order_and_the_branch_writer_is_told_by_their_stamp() {
     let observed = Observed {
         encryption: encryption_context("for a"),
         ..running()
@@ -730,7 +730,7 @@ fn d22b_other_keys_are_another_order_and_the_branch_writer_is_told_by_their_stam
 }
 
 #[test]
-fn se_1_a_target_whose_keys_cannot_be_used_stops_and_says_why() {
+fn a_target_whose_keys_cannot_be_used_stops_and_says_why() {
     let observed = Observed {
         encryption: Prepared {
             gate: EncryptionGate::Problem {

@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn b031_a_proxy_for_a_cluster_is_refused_by_name() {
+    fn a_proxy_for_a_cluster_is_refused_by_name() {
         let proxied = format!("{SERVER}, proxy-url: 'http://hunter2@p:3128'");
         let text = kubeconfig(&proxied, "token: t");
         let fault = check(text.as_bytes(), KubeConfigPolicy::default()).unwrap_err();

@@ -386,7 +386,7 @@ fn a_change_lands_in_git_and_a_branch_has_one_holder_at_a_time() -> Result<()> {
 }
 
 #[test]
-fn rf_5_a_layout_keeps_its_commit_while_the_folder_changes() -> Result<()> {
+fn a_layout_keeps_its_commit_while_the_folder_changes() -> Result<()> {
     let stage = Stage::set()?;
     stage.apply_secret("right")?;
     stage.apply_provider("[main]")?;

@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn b023_every_dialect_is_read() {
+    fn every_dialect_is_read() {
         type Case<'a> = (
             &'a [(&'a str, &'a str)],
             Result<Credential, CredentialError>,
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn b030_a_client_pair_is_refused_by_name_whatever_else_the_secret_holds() {
+    fn a_client_pair_is_refused_by_name_whatever_else_the_secret_holds() {
         for key in CLIENT_CERTIFICATES {
             let pairs = [(key, "hunter2"), ("password", "p"), ("ca.crt", "c")];
             let refused = read(&secret(&pairs)).unwrap_err();
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn b023_a_secret_without_a_credential_says_which_keys_it_has_and_no_value() {
+    fn a_secret_without_a_credential_says_which_keys_it_has_and_no_value() {
         let of = |pairs| read(&secret(pairs)).unwrap_err().to_string();
         let text = of(&[("token", "hunter2"), ("user", "hunter2")]);
         assert!(text.ends_with("; it has token, user"), "{text}");

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d37_a_value_without_a_certificate_is_refused_by_name() {
+    fn a_value_without_a_certificate_is_refused_by_name() {
         let data = |key: &str, value: &str| {
             SecretData::from([(key.to_owned(), value.as_bytes().to_vec())])
         };

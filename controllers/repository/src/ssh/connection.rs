@@ -302,7 +302,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn b031_a_host_that_ssh_cannot_reach_beside_a_proxy_is_told_so() {
+    fn a_host_that_ssh_cannot_reach_beside_a_proxy_is_told_so() {
         let only = |wanted: &'static str| names_a_proxy(move |name| name == wanted);
         assert!(only("HTTPS_PROXY") && only("http_proxy") && only("all_proxy"));
         assert!(!only("NO_PROXY"));

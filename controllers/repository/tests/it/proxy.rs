@@ -135,7 +135,7 @@ fn serve(mut client: TcpStream, let_through: &AtomicUsize) {
 }
 
 #[test]
-fn b031_a_proxy_of_the_environment_is_used_with_its_password_and_not_for_what_is_excepted() {
+fn a_proxy_of_the_environment_is_used_with_its_password_and_not_for_what_is_excepted() {
     let server = GitServer::builder().tls().start().unwrap();
     let origin = server.create_repository("app").unwrap();
     origin.seed(&[("a.yaml", "a: 1\n")]).unwrap();

@@ -231,7 +231,7 @@ fn a_hook_that_says_no_is_quoted() {
 }
 
 #[test]
-fn b013_a_hook_that_prints_our_own_password_is_quoted_without_it() {
+fn a_hook_that_prints_our_own_password_is_quoted_without_it() {
     let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
     let (_, store, tip) = bench.fetched();
     let (attempt, _) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);

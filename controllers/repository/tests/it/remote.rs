@@ -32,7 +32,7 @@ fn basic(username: &str, password: &str) -> Credential {
 }
 
 #[test]
-fn b147_a_first_fetch_brings_one_commit_and_its_whole_tree() {
+fn a_first_fetch_brings_one_commit_and_its_whole_tree() {
     let bench = Bench::seeded(&[("apps/a.yaml", "a: 1\n"), ("other/b.yaml", "b: 1\n")]);
     let clone = bench.server.clone("app").unwrap();
     clone.write("apps/a.yaml", "a: 2\n").unwrap();
@@ -267,7 +267,7 @@ fn an_old_protocol_server_sends_one_commit_too() {
 }
 
 #[test]
-fn b022_a_host_that_speaks_an_old_protocol_is_offered_what_it_insists_on() {
+fn a_host_that_speaks_an_old_protocol_is_offered_what_it_insists_on() {
     let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
     let relay = Relay::start(bench.server.address(), |_| Fate::Pass).without("git-protocol");
     let mut remote = bench.remote_at(&endpoint(&relay.url("app.git")));
@@ -350,7 +350,7 @@ fn a_credential_is_proved_by_opening_a_push_session() {
 }
 
 #[test]
-fn b030_a_private_authority_is_believed_only_when_it_is_given() {
+fn a_private_authority_is_believed_only_when_it_is_given() {
     let server = GitServer::builder().tls().start().unwrap();
     let origin = server.create_repository("app").unwrap();
     let bench = Bench::with(server, origin);
@@ -544,7 +544,7 @@ fn a_sha256_repository_is_read_into_a_store_of_its_kind() {
 }
 
 #[test]
-fn b020_what_a_host_says_to_people_is_told_and_how_long_it_asks_to_wait() {
+fn what_a_host_says_to_people_is_told_and_how_long_it_asks_to_wait() {
     let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
     let plain = ("content-type", "text/plain; charset=utf-8");
     let long = "word ".repeat(100_000);

@@ -67,7 +67,7 @@ fn equal_inputs_give_equal_commits() {
 }
 
 #[test]
-fn d31_hostile_names_and_nul_make_a_legal_commit() {
+fn hostile_names_and_nul_make_a_legal_commit() {
     let bench = Bench::seeded(&[("a.yaml", "a\n")]);
     let (mut remote, store, tip) = bench.fetched();
     let hostile = CommitText {
@@ -331,7 +331,7 @@ fn what_is_left_out_counts_for_the_folder_that_holds_it() {
 }
 
 #[test]
-fn sc_9_what_no_path_can_name_is_known_by_its_name() {
+fn what_no_path_can_name_is_known_by_its_name() {
     let bench = Bench::seeded(&[("apps/a.yaml", "a\n")]);
     let clone = bench.server.clone("app").unwrap();
     for name in ["back\\slash.yaml", "tab\there.yaml", "new\nline/x/y.yaml"] {

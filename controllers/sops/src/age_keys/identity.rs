@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d22b_an_entry_may_hold_several_identities_and_comments() {
+    fn an_entry_may_hold_several_identities_and_comments() {
         let [first, second] = [(); 2].map(|()| NewIdentity::generate());
         let text = format!(
             "# created today\n\n{}\r\n  # old\n{}",
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn d22_a_private_key_is_in_no_error_and_no_debug_text() {
+    fn a_private_key_is_in_no_error_and_no_debug_text() {
         let identity = NewIdentity::generate();
         let entry = identity.entry();
         let key = entry.expose().lines().nth(1).unwrap();

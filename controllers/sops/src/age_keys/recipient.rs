@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d22b_a_recipient_that_cannot_be_used_is_refused_by_name() {
+    fn a_recipient_that_cannot_be_used_is_refused_by_name() {
         let good = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa";
         assert_eq!(
             format!(" {good}\n").parse::<Recipient>().unwrap().as_str(),

@@ -31,7 +31,7 @@ fn ask(text: &str, target: &BTreeSet<Recipient>) -> Result<Creation, String> {
 }
 
 #[test]
-fn d22b_the_first_matching_rule_names_the_recipients() {
+fn the_first_matching_rule_names_the_recipients() {
     let [a, b, c] = keys();
     let target = set([&a]);
     for (text, expected) in [
@@ -84,7 +84,7 @@ fn d22b_the_first_matching_rule_names_the_recipients() {
 }
 
 #[test]
-fn d22b_a_rule_that_cannot_be_followed_is_refused_by_name() {
+fn a_rule_that_cannot_be_followed_is_refused_by_name() {
     let [a, b, _] = keys();
     let target = set([&a]);
     let lacks = format!("apps/.sops.yaml: creation rule 1 lacks {a}, a recipient of the target");
@@ -130,7 +130,7 @@ fn d22b_a_rule_that_cannot_be_followed_is_refused_by_name() {
 }
 
 #[test]
-fn se_8_the_configuration_that_we_write_follows_the_target() {
+fn the_configuration_that_we_write_follows_the_target() {
     let [a, b, c] = keys();
     let ours = bootstrap(&set([&b, &a]));
     assert!(ours.contains("    encrypted_regex: ^(data|stringData)$\n"));
@@ -149,7 +149,7 @@ fn se_8_the_configuration_that_we_write_follows_the_target() {
 }
 
 #[test]
-fn d22b_the_nearest_configuration_counts() {
+fn the_nearest_configuration_counts() {
     let found = config_paths(&path("apps/live/a.sops.yaml"));
     let expected = ["apps/live/.sops.yaml", "apps/.sops.yaml", ".sops.yaml"].map(path);
     assert_eq!(found, expected);

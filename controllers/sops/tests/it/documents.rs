@@ -34,7 +34,7 @@ fn new_lines<'a>(before: &str, after: &'a str) -> Vec<&'a str> {
 }
 
 #[test]
-fn d24_a_new_document_looks_like_every_other_one_and_its_block_is_last() {
+fn a_new_document_looks_like_every_other_one_and_its_block_is_last() {
     let mut person = Person::new();
     let text = person.encrypt_new(&secret_id(), &secret());
     let heads: Vec<&str> = text
@@ -59,7 +59,7 @@ fn d24_a_new_document_looks_like_every_other_one_and_its_block_is_last() {
 }
 
 #[test]
-fn d22_the_plaintext_is_in_no_text_error_or_debug_output() {
+fn the_plaintext_is_in_no_text_error_or_debug_output() {
     let mut person = Person::new();
     let object = secret();
     let text = person.encrypt_new(&secret_id(), &object);
@@ -84,7 +84,7 @@ fn d22_the_plaintext_is_in_no_text_error_or_debug_output() {
 }
 
 #[test]
-fn se_3_a_changed_value_leaves_the_data_key_and_all_other_ciphertext_alone() {
+fn a_changed_value_leaves_the_data_key_and_all_other_ciphertext_alone() {
     let mut person = Person::new();
     let before = person.encrypt_new(&secret_id(), &secret());
     let wanted = with(secret(), "/data/password", json!("bmV3LXBhc3N3b3Jk"));
@@ -101,7 +101,7 @@ fn se_3_a_changed_value_leaves_the_data_key_and_all_other_ciphertext_alone() {
 }
 
 #[test]
-fn se_3_a_file_keeps_its_own_line_breaks_and_comments() {
+fn a_file_keeps_its_own_line_breaks_and_comments() {
     let mut person = Person::new();
     let new = person.encrypt_new(&secret_id(), &secret());
     let before =
@@ -117,7 +117,7 @@ fn se_3_a_file_keeps_its_own_line_breaks_and_comments() {
 }
 
 #[test]
-fn se_4_unchanged_content_is_not_encrypted_again() {
+fn unchanged_content_is_not_encrypted_again() {
     let mut person = Person::new();
     for (id, object) in [(secret_id(), secret()), (vault_id(), vault())] {
         let text = person.encrypt_new(&id, &object);
@@ -142,7 +142,7 @@ fn vault() -> Map<String, Value> {
 }
 
 #[test]
-fn d22a_another_type_hides_everything_but_which_object_it_is() {
+fn another_type_hides_everything_but_which_object_it_is() {
     let mut person = Person::new();
     let object = vault();
     let text = person.encrypt_new(&vault_id(), &object);
@@ -157,7 +157,7 @@ fn d22a_another_type_hides_everything_but_which_object_it_is() {
 }
 
 #[test]
-fn d22a_a_type_that_no_rule_fits_is_refused_by_name() {
+fn a_type_that_no_rule_fits_is_refused_by_name() {
     let mut person = Person::new();
     let creation = Creation::for_recipients(person.recipients());
     let object = map(
@@ -173,7 +173,7 @@ fn d22a_a_type_that_no_rule_fits_is_refused_by_name() {
 }
 
 #[test]
-fn d22b_without_a_recipient_nothing_is_encrypted() {
+fn without_a_recipient_nothing_is_encrypted() {
     let mut person = Person::new();
     let creation = Creation::for_recipients(BTreeSet::new());
     let refused = person.encrypt(None, |encryptor| {
@@ -183,7 +183,7 @@ fn d22b_without_a_recipient_nothing_is_encrypted() {
 }
 
 #[test]
-fn d22b_a_document_keeps_its_own_recipients_and_rule() {
+fn a_document_keeps_its_own_recipients_and_rule() {
     let mut person = Person::new();
     let mut other = Person::new();
     let both: BTreeSet<_> = [person.key.recipient(), other.key.recipient()].into();
@@ -210,7 +210,7 @@ fn d22b_a_document_keeps_its_own_recipients_and_rule() {
 }
 
 #[test]
-fn d22b_a_recipient_that_we_cannot_seal_for_stops_only_what_needs_a_new_data_key() {
+fn a_recipient_that_we_cannot_seal_for_stops_only_what_needs_a_new_data_key() {
     let mut person = Person::new();
     let text = person.encrypt_new(&secret_id(), &secret()).replacen(
         "  age:\n",
@@ -231,7 +231,7 @@ fn d22b_a_recipient_that_we_cannot_seal_for_stops_only_what_needs_a_new_data_key
 }
 
 #[test]
-fn d22c_without_a_private_key_the_fingerprint_tells_what_changed() {
+fn without_a_private_key_the_fingerprint_tells_what_changed() {
     let mut person = Person::new();
     let text = person.encrypt_new(&secret_id(), &secret());
     let key = fingerprint_key();
@@ -292,7 +292,7 @@ fn d22c_without_a_private_key_the_fingerprint_tells_what_changed() {
 }
 
 #[test]
-fn d22_a_flipped_byte_fails() {
+fn a_flipped_byte_fails() {
     let mut person = Person::new();
     let text = person.encrypt_new(&secret_id(), &secret());
     let opens = |text: &str| {
@@ -332,7 +332,7 @@ fn d22_a_flipped_byte_fails() {
 }
 
 #[test]
-fn d22b_a_stranger_opens_nothing() {
+fn a_stranger_opens_nothing() {
     let mut person = Person::new();
     let text = person.encrypt_new(&secret_id(), &secret());
     let document = EncryptedDocument::read(&text).unwrap();
@@ -372,7 +372,7 @@ impl Layout for Wrong {
 }
 
 #[test]
-fn d22_a_text_counts_as_encrypted_only_if_it_reads_back_as_what_was_encrypted() {
+fn a_text_counts_as_encrypted_only_if_it_reads_back_as_what_was_encrypted() {
     let person = Person::new();
     let creation = Creation::for_recipients(person.recipients());
     let encrypt = |layout: &dyn Layout| {

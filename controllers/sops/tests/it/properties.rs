@@ -11,7 +11,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn d22_what_is_encrypted_comes_out_again(first in object(), second in object()) {
+    fn what_is_encrypted_comes_out_again(first in object(), second in object()) {
         let mut person = Person::new();
         let id = vault_id();
         let new = person.encrypt_new(&id, &first);

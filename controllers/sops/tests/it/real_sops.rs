@@ -67,7 +67,7 @@ fn with(object: &Map<String, Value>, pointer: &str, value: Value) -> Map<String,
 }
 
 #[test]
-fn d22_the_real_tool_reads_what_we_seal() {
+fn the_real_tool_reads_what_we_seal() {
     let mut person = Person::new();
     let sops = RealSops::new(&person.key);
     for (id, object) in objects() {
@@ -138,7 +138,7 @@ fn deeds() -> Vec<Deed> {
 }
 
 #[test]
-fn d22c_whatever_the_real_tool_does_the_same_plaintext_changes_nothing() {
+fn whatever_the_real_tool_does_the_same_plaintext_changes_nothing() {
     for deed in deeds() {
         for (id, object) in objects() {
             let expected = match &deed.changes {
@@ -241,7 +241,7 @@ fn encrypted_by_a_person(sops: &RealSops, person: &Person, rule: &str) -> String
 const RULE: &str = "    encrypted_regex: ^(data|stringData)$\n";
 
 #[test]
-fn d22_a_file_of_the_real_tool_opens_under_every_rule() {
+fn a_file_of_the_real_tool_opens_under_every_rule() {
     let person = Person::new();
     let sops = RealSops::new(&person.key);
     for rule in [
@@ -272,7 +272,7 @@ fn lines_that_differ(before: &str, after: &str) -> Vec<String> {
 }
 
 #[test]
-fn se_3_a_file_of_a_person_keeps_its_order_and_its_comments() {
+fn a_file_of_a_person_keeps_its_order_and_its_comments() {
     let mut person = Person::new();
     let sops = RealSops::new(&person.key);
     let before = encrypted_by_a_person(&sops, &person, RULE);
@@ -308,7 +308,7 @@ fn se_3_a_file_of_a_person_keeps_its_order_and_its_comments() {
 }
 
 #[test]
-fn d22c_a_file_of_a_person_is_encrypted_again_without_a_private_key() {
+fn a_file_of_a_person_is_encrypted_again_without_a_private_key() {
     let mut person = Person::new();
     let sops = RealSops::new(&person.key);
     let before = encrypted_by_a_person(&sops, &person, RULE);
@@ -327,7 +327,7 @@ fn d22c_a_file_of_a_person_is_encrypted_again_without_a_private_key() {
 }
 
 #[test]
-fn d22_both_refuse_a_file_with_a_flipped_byte() {
+fn both_refuse_a_file_with_a_flipped_byte() {
     let mut person = Person::new();
     let sops = RealSops::new(&person.key);
     let text = person.encrypt_new(&secret_id(), &secret());
@@ -350,7 +350,7 @@ fn d22_both_refuse_a_file_with_a_flipped_byte() {
 }
 
 #[test]
-fn se_8_the_real_tool_follows_the_configuration_that_we_write() {
+fn the_real_tool_follows_the_configuration_that_we_write() {
     let person = Person::new();
     let friend = Person::new();
     let sops = RealSops::new(&person.key);
@@ -370,7 +370,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
 
     #[test]
-    fn d22_any_object_goes_through_the_real_tool(object in chance::object(), other in chance::object()) {
+    fn any_object_goes_through_the_real_tool(object in chance::object(), other in chance::object()) {
         let mut person = Person::new();
         let sops = RealSops::new(&person.key);
         let id = vault_id();
@@ -385,7 +385,7 @@ proptest! {
     }
 
     #[test]
-    fn d22_any_plain_scalar_means_the_same_to_both(tokens in prop::collection::vec(chance::token(), 20)) {
+    fn any_plain_scalar_means_the_same_to_both(tokens in prop::collection::vec(chance::token(), 20)) {
         let person = Person::new();
         let sops = RealSops::new(&person.key);
         let lines: String = tokens

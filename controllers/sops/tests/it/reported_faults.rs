@@ -116,7 +116,7 @@ fn path(name: &str) -> String {
 }
 
 #[test]
-fn b078_the_real_tool_opens_every_file() {
+fn the_real_tool_opens_every_file() {
     let person = Person::new();
     let sops = RealSops::new(&person.key);
     let mut bed = Bed::new(&person);
@@ -159,7 +159,7 @@ spec:
 ";
 
 #[test]
-fn b080_comments_on_list_items_and_encrypted_ones_break_nothing() {
+fn comments_on_list_items_and_encrypted_ones_break_nothing() {
     let mut person = Person::new();
     let sops = RealSops::new(&person.key);
     let recipient = person.key.recipient();
@@ -198,7 +198,7 @@ fn b080_comments_on_list_items_and_encrypted_ones_break_nothing() {
 }
 
 #[test]
-fn b081_after_an_edit_by_the_real_tool_an_unchanged_secret_is_left_alone() {
+fn after_an_edit_by_the_real_tool_an_unchanged_secret_is_left_alone() {
     let person = Person::new();
     let sops = RealSops::new(&person.key);
     let mut bed = Bed::new(&person);
@@ -223,7 +223,7 @@ fn b081_after_an_edit_by_the_real_tool_an_unchanged_secret_is_left_alone() {
 }
 
 #[test]
-fn b084_the_bytes_of_every_value_come_back_as_they_were() {
+fn the_bytes_of_every_value_come_back_as_they_were() {
     let person = Person::new();
     let sops = RealSops::new(&person.key);
     let mut bed = Bed::new(&person);
@@ -240,7 +240,7 @@ fn b084_the_bytes_of_every_value_come_back_as_they_were() {
 }
 
 #[test]
-fn b084_a_file_keeps_the_form_that_it_has() {
+fn a_file_keeps_the_form_that_it_has() {
     let mut person = Person::new();
     let sops = RealSops::new(&person.key);
     let mut bed = Bed::new(&person);

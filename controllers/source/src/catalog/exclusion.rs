@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d21_what_a_person_means_is_not_excluded() {
+    fn what_a_person_means_is_not_excluded() {
         let ours = ["views.configbutler.ai".to_owned()];
         let excluded = |group, resource| is_excluded(&TypeId::new(group, resource), &ours);
         assert!(excluded("", "pods"));

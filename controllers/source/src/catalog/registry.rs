@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn d21_versions_follow_preference_and_then_priority() {
+    fn versions_follow_preference_and_then_priority() {
         let answer = scan(&[
             ("x.io/v1beta1", &["as", "bs"]),
             ("x.io/v1alpha1", &["bs", "cs"]),

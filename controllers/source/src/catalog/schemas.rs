@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn d27_a_document_gives_each_kind_its_schema() {
+    fn a_document_gives_each_kind_its_schema() {
         let gvk = |kind: &str| json!([{"group": "example.com", "version": "v1", "kind": kind}]);
         let scan = scan(&[("example.com/v1", &["widgets", "bolts"])]);
         let of = &scan.group_versions[0];

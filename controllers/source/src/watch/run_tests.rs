@@ -392,7 +392,7 @@ async fn a_change_that_waits_for_its_author_holds_back_only_its_object_and_the_c
 }
 
 #[tokio::test(start_paused = true)]
-async fn d33_a_watch_reads_on_before_acceptance_and_resumes_only_after_it() {
+async fn a_watch_reads_on_before_acceptance_and_resumes_only_after_it() {
     let mut bench = Bench::start([
         Answer::Closing(vec![end(3), added("a", 4), added("b", 5)]),
         Answer::Stream(Vec::new()),

@@ -207,7 +207,7 @@ fn the_last_word_on_an_object_counts_and_a_removal_is_handed_over_behind() {
 }
 
 #[test]
-fn d21_what_is_left_out_is_protected_counted_and_never_delivered() {
+fn what_is_left_out_is_protected_counted_and_never_delivered() {
     let mut session = Played::new();
     session.play(added("kube-root-ca.crt@1 x"));
     session.play(added("owned@2 x owned"));
@@ -291,7 +291,7 @@ fn live_events_become_changes_in_order() {
 }
 
 #[test]
-fn d20_a_change_of_only_what_is_taken_out_is_no_change() {
+fn a_change_of_only_what_is_taken_out_is_no_change() {
     let mut session = Played::live(&["a@1 x"]);
     assert_eq!(
         session.play(modified("a@101 x status=Ready")),
@@ -364,7 +364,7 @@ fn the_cursor_waits_for_the_acceptance() {
 }
 
 #[test]
-fn d33_several_changes_may_be_on_their_way_and_the_cursor_passes_none_of_them() {
+fn several_changes_may_be_on_their_way_and_the_cursor_passes_none_of_them() {
     let mut session = Played::live(&["a@1 x"]).0;
     let from = |version: &str| Opening::Resume {
         resource_version: version.to_owned(),

@@ -3,4 +3,4 @@
 mod aggregation;
 mod architecture;
 mod crd_schemas;
-mod documents;
+mod dependencies;

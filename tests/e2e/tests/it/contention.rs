@@ -27,7 +27,7 @@ done
 ";
 
 #[test]
-fn b001_two_peers_push_every_second_and_every_commit_of_all_three_is_there() {
+fn two_peers_push_every_second_and_every_commit_of_all_three_is_there() {
     let pushing = Duration::from_secs(from_environment("CONTENTION_SECONDS", SECONDS));
     let mut stage = Stage::start(Setting::default()).unwrap();
     stage.wait_current("demo").unwrap();

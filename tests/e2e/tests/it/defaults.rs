@@ -56,7 +56,7 @@ fn apply(stage: &Stage) {
 }
 
 #[test]
-fn d27_what_the_cluster_adds_to_documents_of_people_makes_no_commit() {
+fn what_the_cluster_adds_to_documents_of_people_makes_no_commit() {
     let setting = Setting {
         control_plane: ControlPlane::builder().controllers(Controllers::ClusterAndWorkloads),
         seed: vec![(format!("{FOLDER}/apps/all.yaml"), DOCUMENTS.to_owned())],
@@ -124,7 +124,7 @@ spec:
 ";
 
 #[test]
-fn d58_a_document_of_another_version_keeps_it_and_each_edit_has_its_own_state() {
+fn a_document_of_another_version_keeps_it_and_each_edit_has_its_own_state() {
     let setting = Setting {
         control_plane: ControlPlane::builder().controllers(Controllers::ClusterAndWorkloads),
         seed: vec![(format!("{FOLDER}/web.yaml"), OLD_AUTOSCALER.to_owned())],

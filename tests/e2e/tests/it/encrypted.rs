@@ -89,7 +89,7 @@ fn commits(stage: &Stage) -> usize {
 }
 
 #[test]
-fn d22_a_secret_is_encrypted_for_the_key_that_was_made_and_stays_quiet() {
+fn a_secret_is_encrypted_for_the_key_that_was_made_and_stays_quiet() {
     let mut stage = Stage::start(Setting::default()).unwrap();
     stage.wait_current("demo").unwrap();
     let plain = [
@@ -234,7 +234,7 @@ fn check_nothing_leaked(stage: &mut Stage, key: &str) {
 }
 
 #[test]
-fn se_1_a_key_secret_that_cannot_be_used_says_why_and_recovers_by_itself() {
+fn a_key_secret_that_cannot_be_used_says_why_and_recovers_by_itself() {
     let stage = Stage::start(Setting::default()).unwrap();
     stage.wait_current("demo").unwrap();
     encrypt_with(&stage, json!({"extractFromSecret": true}));

@@ -87,7 +87,7 @@ fn kept(stage: &Stage) -> f64 {
 }
 
 #[test]
-fn d33_five_kills_lose_no_edit_that_was_overwritten_and_leave_no_plaintext() {
+fn five_kills_lose_no_edit_that_was_overwritten_and_leave_no_plaintext() {
     let seed = from_environment("SEED", 20_261_130);
     eprintln!("seed {seed}");
     let mut rng = Rng(seed);
@@ -155,7 +155,7 @@ fn condition(stage: &Stage) -> Option<Value> {
 }
 
 #[test]
-fn d33_a_disk_that_takes_no_journal_is_told_and_changes_go_on() {
+fn a_disk_that_takes_no_journal_is_told_and_changes_go_on() {
     let mut stage = Stage::start(setting()).unwrap();
     stage.wait_current("demo").unwrap();
     let is = |stage: &Stage, status: &str, reason: &str| {

@@ -54,7 +54,7 @@ fn wait_value(repository: &Repository, object: &str, value: &str) {
 }
 
 #[test]
-fn b010_operators_that_cannot_see_each_other_do_not_answer_each_others_commits() {
+fn operators_that_cannot_see_each_other_do_not_answer_each_others_commits() {
     let mut rivals = [Rival::new(), Rival::new()];
     let [one, other] = &mut rivals;
     one.start();

@@ -13,7 +13,7 @@ use testkit::{SshKey, SshServer, wait};
 use crate::rng::{Rng, from_environment};
 
 #[test]
-fn b024_b027_b028_a_repository_over_ssh_is_mirrored_once_its_host_and_our_key_are_known() {
+fn a_repository_over_ssh_is_mirrored_once_its_host_and_our_key_are_known() {
     let setting = Setting::default();
     let control_plane = setting.control_plane.clone().start().unwrap();
     let mut stage = Stage::prepare(&setting, control_plane).unwrap();

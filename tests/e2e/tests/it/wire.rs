@@ -73,7 +73,7 @@ fn check(stage: &Stage, edits: usize, before: &[String]) {
 }
 
 #[test]
-fn b002_whatever_the_wire_does_every_edit_is_published_once_without_another_edit() {
+fn whatever_the_wire_does_every_edit_is_published_once_without_another_edit() {
     let faults = from_environment("WIRE_FAULTS", FAULTS);
     let mut rng = Rng(from_environment("WIRE_SEED", SEED));
     println!("{faults} faults, seed {}", rng.0);

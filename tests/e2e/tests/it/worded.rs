@@ -252,7 +252,7 @@ fn last_message(stage: &Stage) -> String {
 }
 
 #[test]
-fn d12_a_template_is_refused_where_kubectl_shows_it_and_words_commits_where_it_holds() {
+fn a_template_is_refused_where_kubectl_shows_it_and_words_commits_where_it_holds() {
     let stage = Stage::start(Setting::default()).unwrap();
     stage.wait_current("demo").unwrap();
     use_template(&stage, "by {{html .Author}}");

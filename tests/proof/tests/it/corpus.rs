@@ -28,19 +28,19 @@ fn report(name: &str, texts: &[Text], effort: Effort) -> Report {
 }
 
 #[test]
-fn ed_2_every_edit_of_an_application_repository_is_right() {
+fn every_edit_of_an_application_repository_is_right() {
     let report = report("applications", &trees::apps(20, SEED), Effort::Every);
     assert_eq!(report.refusals(), 0, "{report}");
 }
 
 #[test]
-fn ed_2_every_edit_of_rendered_manifests_is_right() {
+fn every_edit_of_rendered_manifests_is_right() {
     let report = report("rendered", &trees::rendered(30, SEED), Effort::Every);
     assert_eq!(report.refusals(), 0, "{report}");
 }
 
 #[test]
-fn st_7_every_edit_of_an_odd_repository_is_right_or_refused() {
+fn every_edit_of_an_odd_repository_is_right_or_refused() {
     let report = report("platform", &trees::platform(30, SEED), Effort::Every);
     let refused = |reason: &str| report.refused.get(reason).map_or(0, Vec::len);
     let rare = refused("no edit of the text reads back as the wanted object");
@@ -50,7 +50,7 @@ fn st_7_every_edit_of_an_odd_repository_is_right_or_refused() {
 }
 
 #[test]
-fn ed_2_edits_of_the_files_of_the_pinned_tools_are_right_or_refused() {
+fn edits_of_the_files_of_the_pinned_tools_are_right_or_refused() {
     let (mut texts, _) = module_texts().unwrap();
     let mut rng = Rng::new(SEED);
     texts.retain(|text| text.bytes.len() < 100_000 && rng.once_in(3));
@@ -59,7 +59,7 @@ fn ed_2_edits_of_the_files_of_the_pinned_tools_are_right_or_refused() {
 
 #[test]
 #[ignore = "takes minutes"]
-fn ed_2_edits_of_every_file_of_the_pinned_tools_are_right_or_refused() {
+fn edits_of_every_file_of_the_pinned_tools_are_right_or_refused() {
     let (texts, not_text) = module_texts().unwrap();
     println!("{not_text} files are no UTF-8");
     report("modules", &texts, Effort::Every);

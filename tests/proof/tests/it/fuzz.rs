@@ -80,12 +80,12 @@ fn noise_makes_the_parser_neither_panic_nor_contradict_itself() {
 }
 
 #[test]
-fn ed_2_noise_is_edited_right_or_not_at_all() {
+fn noise_is_edited_right_or_not_at_all() {
     fuzz("patcher");
 }
 
 #[test]
-fn ed_9_any_value_reads_back_from_its_canonical_text() {
+fn any_value_reads_back_from_its_canonical_text() {
     fuzz("emitter");
 }
 

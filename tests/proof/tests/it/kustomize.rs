@@ -36,7 +36,7 @@ const GENERATORS_REFUSED: [&str; 3] = [
 ];
 
 #[test]
-fn d29_folders_written_by_hand_build_to_what_they_say() -> Result<()> {
+fn folders_written_by_hand_build_to_what_they_say() -> Result<()> {
     let cases = cases()?;
     let folders = || cases.iter().map(|case| (&case.files, case.folder.as_str()));
     let followed = Oracle::start(Version::Followed)?.build(folders())?;
@@ -69,7 +69,7 @@ fn d29_folders_written_by_hand_build_to_what_they_say() -> Result<()> {
 }
 
 #[test]
-fn sc_18_it_is_known_what_builds_only_without_restrictions() -> Result<()> {
+fn it_is_known_what_builds_only_without_restrictions() -> Result<()> {
     let cases: Vec<Case> = cases()?
         .into_iter()
         .filter(|case| case.mark == Mark::Equal)
@@ -87,7 +87,7 @@ fn sc_18_it_is_known_what_builds_only_without_restrictions() -> Result<()> {
 }
 
 #[test]
-fn d29_every_combination_builds_to_the_same() -> Result<()> {
+fn every_combination_builds_to_the_same() -> Result<()> {
     for (what, folders, refused) in [
         ("namespaces", matrix::namespaces(), [].as_slice()),
         ("images", matrix::images(), &["has no name"]),
@@ -103,7 +103,7 @@ fn d29_every_combination_builds_to_the_same() -> Result<()> {
 }
 
 #[test]
-fn d29_made_up_repositories_build_to_the_same() -> Result<()> {
+fn made_up_repositories_build_to_the_same() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let repositories: Vec<Files> = (0..effort.cases).map(|_| repository(&mut rng)).collect();
@@ -124,7 +124,7 @@ fn d29_made_up_repositories_build_to_the_same() -> Result<()> {
 }
 
 #[test]
-fn e2_another_input_changes_exactly_what_it_supplies() -> Result<()> {
+fn another_input_changes_exactly_what_it_supplies() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let mut changes = Vec::new();
@@ -149,7 +149,7 @@ fn e2_another_input_changes_exactly_what_it_supplies() -> Result<()> {
 }
 
 #[test]
-fn e2_every_input_of_a_folder_written_by_hand_changes_exactly_what_it_supplies() -> Result<()> {
+fn every_input_of_a_folder_written_by_hand_changes_exactly_what_it_supplies() -> Result<()> {
     let mut changes = Vec::new();
     for case in cases()? {
         // Another label may be selected by another patch.
@@ -171,7 +171,7 @@ fn e2_every_input_of_a_folder_written_by_hand_changes_exactly_what_it_supplies()
 }
 
 #[test]
-fn e8_a_folder_builds_to_what_its_objects_became_or_stays() -> Result<()> {
+fn a_folder_builds_to_what_its_objects_became_or_stays() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let mut lives = Vec::new();
@@ -228,7 +228,7 @@ fn e8_a_folder_builds_to_what_its_objects_became_or_stays() -> Result<()> {
 }
 
 #[test]
-fn dp_5_an_object_leaves_a_folder_and_comes_back_and_nothing_else_moves() -> Result<()> {
+fn an_object_leaves_a_folder_and_comes_back_and_nothing_else_moves() -> Result<()> {
     let mut played = Vec::new();
     for removal in removals()? {
         match removal.play() {
@@ -242,7 +242,7 @@ fn dp_5_an_object_leaves_a_folder_and_comes_back_and_nothing_else_moves() -> Res
 }
 
 #[test]
-fn dp_5_an_object_of_a_made_up_folder_leaves_it_and_comes_back() -> Result<()> {
+fn an_object_of_a_made_up_folder_leaves_it_and_comes_back() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let mut played = Vec::new();
@@ -365,7 +365,7 @@ fn assert_exact(changes: &[Change]) -> Result<()> {
 }
 
 #[test]
-fn d29_a_patch_is_merged_as_kustomize_merges_it() -> Result<()> {
+fn a_patch_is_merged_as_kustomize_merges_it() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let made = (0..effort.cases).map(|_| patched(&mut rng).folder());
@@ -375,7 +375,7 @@ fn d29_a_patch_is_merged_as_kustomize_merges_it() -> Result<()> {
 }
 
 #[test]
-fn d29_a_generator_generates_what_kustomize_generates() -> Result<()> {
+fn a_generator_generates_what_kustomize_generates() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let made = (0..effort.cases).map(|_| generated(&mut rng).folder());
@@ -385,7 +385,7 @@ fn d29_a_generator_generates_what_kustomize_generates() -> Result<()> {
 }
 
 #[test]
-fn cg_13_a_value_that_is_written_into_an_input_is_what_kustomize_reads() -> Result<()> {
+fn a_value_that_is_written_into_an_input_is_what_kustomize_reads() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let mut folders = Vec::new();

@@ -16,56 +16,56 @@ fn prove(rows: &[Row]) -> Result<()> {
 }
 
 #[test]
-fn ed_1_an_object_with_a_document_is_edited_in_it() -> Result<()> {
+fn an_object_with_a_document_is_edited_in_it() -> Result<()> {
     prove(&rows::editing())
 }
 
 #[test]
-fn pl_1_a_new_object_gets_the_path_that_the_ladder_gives() -> Result<()> {
+fn a_new_object_gets_the_path_that_the_ladder_gives() -> Result<()> {
     prove(&rows::placing())
 }
 
 #[test]
-fn pl_7_a_template_gives_the_path_that_it_says() -> Result<()> {
+fn a_template_gives_the_path_that_it_says() -> Result<()> {
     prove(&rows::templates())
 }
 
 #[test]
-fn ns_2_documents_carry_their_namespace_as_the_target_says() -> Result<()> {
+fn documents_carry_their_namespace_as_the_target_says() -> Result<()> {
     prove(&rows::namespaces())
 }
 
 #[test]
-fn dl_1_documents_go_as_the_prune_mode_says() -> Result<()> {
+fn documents_go_as_the_prune_mode_says() -> Result<()> {
     prove(&rows::deleting())
 }
 
 #[test]
-fn md_3_a_file_of_several_documents_is_edited_document_by_document() -> Result<()> {
+fn a_file_of_several_documents_is_edited_document_by_document() -> Result<()> {
     prove(&rows::sharing())
 }
 
 #[test]
-fn rt_1_what_an_applier_fills_in_is_not_overwritten() -> Result<()> {
+fn what_an_applier_fills_in_is_not_overwritten() -> Result<()> {
     prove(&rows::tokens())
 }
 
 #[test]
-fn se_1_what_is_sensitive_is_encrypted_or_refused() -> Result<()> {
+fn what_is_sensitive_is_encrypted_or_refused() -> Result<()> {
     prove(&rows::encrypted_and_new())
 }
 
 #[test]
-fn se_3_what_is_encrypted_is_written_where_it_is() -> Result<()> {
+fn what_is_encrypted_is_written_where_it_is() -> Result<()> {
     prove(&rows::encrypted_and_held())
 }
 
 #[test]
-fn st_1_what_a_person_wrote_stays_as_it_was_written() -> Result<()> {
+fn what_a_person_wrote_stays_as_it_was_written() -> Result<()> {
     prove(&rows::style())
 }
 
 #[test]
-fn rp_2_what_was_decided_is_done_again_on_a_newer_tip() -> Result<()> {
+fn what_was_decided_is_done_again_on_a_newer_tip() -> Result<()> {
     prove(&rows::repeating())
 }

@@ -4,7 +4,7 @@
 use proof::vectors;
 
 #[test]
-fn ed_2_every_vector_gives_its_exact_bytes() {
+fn every_vector_gives_its_exact_bytes() {
     let vectors = vectors::parse(vectors::ALL).unwrap();
     assert_eq!(vectors.len(), 64);
     for vector in vectors {

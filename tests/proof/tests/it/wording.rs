@@ -21,7 +21,7 @@ fn number<T: std::str::FromStr>(variable: &str, otherwise: T) -> T {
 }
 
 #[test]
-fn d12_a_template_prints_what_go_prints_or_is_refused() -> Result<()> {
+fn a_template_prints_what_go_prints_or_is_refused() -> Result<()> {
     let (seed, cases) = (number("WORDING_SEED", SEED), number("WORDING_CASES", CASES));
     let mut rng = Rng::new(seed);
     let mut oracle = Oracle::start()?;

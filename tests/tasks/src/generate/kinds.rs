@@ -80,7 +80,7 @@ mod tests {
     use crate::repository::root;
 
     #[test]
-    fn d27_the_kinds_are_those_of_the_api_server() {
+    fn the_kinds_are_those_of_the_api_server() {
         let recorded = record(&ControlPlane::start().unwrap()).unwrap();
         let committed = std::fs::read_to_string(root().join(PATH)).unwrap();
         assert_eq!(

@@ -29,7 +29,7 @@ mod tests {
     use crate::repository::root;
 
     #[test]
-    fn d29_the_merge_keys_are_those_of_kustomize() {
+    fn the_merge_keys_are_those_of_kustomize() {
         let committed = std::fs::read_to_string(root().join(PATH)).unwrap();
         assert_eq!(
             record().unwrap(),

@@ -120,7 +120,7 @@ fn a_peer_that_moves_the_branch_keeps_its_change_beside_ours() {
 }
 
 #[test]
-fn d36_calls_after_a_lost_race_end_with_their_cycle_and_those_of_the_next_one_do_not() {
+fn calls_after_a_lost_race_end_with_their_cycle_and_those_of_the_next_one_do_not() {
     let mut scene = Scene::with_document();
     let apps = target("apps");
     scene.server(|server| server.next = Push::Loses("peer.txt", "hello\n"));
@@ -193,7 +193,7 @@ fn a_path_that_is_a_file_refuses_its_target_and_no_other() {
 }
 
 #[test]
-fn rf_5_a_look_says_at_which_commit_a_folder_is_so_also_after_a_push_of_ours() {
+fn a_look_says_at_which_commit_a_folder_is_so_also_after_a_push_of_ours() {
     let mut scene = Scene::with_document();
     scene.server(|server| server.commit("broken", "a file\n"));
     let (apps, other, broken) = (target("apps"), target("other"), target("broken"));
@@ -319,7 +319,7 @@ impl Ledger for Notes {
 }
 
 #[test]
-fn d33_a_push_is_noted_before_it_is_sent_and_not_sent_when_nobody_takes_notes() {
+fn a_push_is_noted_before_it_is_sent_and_not_sent_when_nobody_takes_notes() {
     let mut scene = Scene::with_document();
     let apps = target("apps");
     let tip = scene.server(|server| server.branches[&main()].clone());
@@ -354,7 +354,7 @@ fn d33_a_push_is_noted_before_it_is_sent_and_not_sent_when_nobody_takes_notes() 
 }
 
 #[test]
-fn d33_a_push_of_an_earlier_writer_is_found_below_a_peers_commit() {
+fn a_push_of_an_earlier_writer_is_found_below_a_peers_commit() {
     let mut scene = Scene::with_document();
     let apps = target("apps");
     let tip = scene.server(|server| server.branches[&main()].clone());
@@ -376,7 +376,7 @@ fn d33_a_push_of_an_earlier_writer_is_found_below_a_peers_commit() {
 }
 
 #[test]
-fn b017_a_store_that_is_half_made_or_no_folder_at_all_is_made_anew() {
+fn a_store_that_is_half_made_or_no_folder_at_all_is_made_anew() {
     let spoil: [fn(&Path); 3] = [
         |store| {
             std::fs::remove_dir_all(store).unwrap();
@@ -732,7 +732,7 @@ fn secret(value: &str) -> Change {
 }
 
 #[test]
-fn se_1_a_secret_is_encrypted_also_on_the_commit_of_somebody_else_and_refused_without_keys() {
+fn a_secret_is_encrypted_also_on_the_commit_of_somebody_else_and_refused_without_keys() {
     const PATH: &str = "apps/team-a/secrets/db.sops.yaml";
     let mut scene = Scene::with_document();
     let apps = target("apps");

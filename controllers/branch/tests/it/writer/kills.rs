@@ -125,7 +125,7 @@ impl Progress {
 }
 
 #[test]
-fn d33_after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
+fn after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
     let seed = from_environment("JOURNAL_SEED", 20_261_130);
     let kills = from_environment("JOURNAL_KILLS", KILLS);
     eprintln!("seed {seed}, {kills} kills");

@@ -60,7 +60,7 @@ impl Journal for Slow {
 }
 
 #[test]
-fn d33_nobody_is_told_accepted_before_the_disk_has_it_and_who_waits_shares_one_sync() {
+fn nobody_is_told_accepted_before_the_disk_has_it_and_who_waits_shares_one_sync() {
     with_places(|server, places| async move {
         let _runs_meanwhile = server;
         let (go_on, may_go_on) = mpsc::channel();
@@ -171,7 +171,7 @@ impl Clock for Ahead {
 }
 
 #[test]
-fn d33_changes_are_mirrored_while_the_disk_fails_and_kept_again_when_it_works() {
+fn changes_are_mirrored_while_the_disk_fails_and_kept_again_when_it_works() {
     with_places(|server, places| async move {
         let broken = Arc::new(AtomicBool::new(true));
         let journal = Fragile {
@@ -216,7 +216,7 @@ fn accept_first(journal: &mut FileJournal) {
 }
 
 #[test]
-fn d33_what_was_published_while_the_disk_was_full_is_not_published_again_by_the_next_writer() {
+fn what_was_published_while_the_disk_was_full_is_not_published_again_by_the_next_writer() {
     with_places(|server, places| async move {
         let mut journal = places.journal();
         journal.recover();
@@ -309,7 +309,7 @@ fn a_change_for_a_target_that_is_not_there_is_counted_once_as_dropped() {
 }
 
 #[test]
-fn d22_what_an_earlier_writer_accepted_is_judged_by_the_list_of_now() {
+fn what_an_earlier_writer_accepted_is_judged_by_the_list_of_now() {
     with_places(|server, places| async move {
         // Killed before it could push.
         let mut journal = places.journal();
@@ -334,7 +334,7 @@ fn d22_what_an_earlier_writer_accepted_is_judged_by_the_list_of_now() {
 }
 
 #[test]
-fn d33_a_writer_whose_journal_somebody_else_holds_tells_it_waits_and_loses_nothing() {
+fn a_writer_whose_journal_somebody_else_holds_tells_it_waits_and_loses_nothing() {
     with_places(|server, places| async move {
         let mut earlier = places.journal();
         earlier.recover();
@@ -358,7 +358,7 @@ fn d33_a_writer_whose_journal_somebody_else_holds_tells_it_waits_and_loses_nothi
 }
 
 #[test]
-fn d33_a_disk_that_does_not_answer_is_told_and_holds_nothing_up() {
+fn a_disk_that_does_not_answer_is_told_and_holds_nothing_up() {
     with_places(|server, places| async move {
         let (go_on, may_go_on) = mpsc::channel();
         let journal = Slow {

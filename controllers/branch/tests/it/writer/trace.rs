@@ -10,7 +10,7 @@ const EDITS: usize = 40;
 
 /// Runs in `cargo xtask test --long`, which sets `JOURNAL_TRACE`, because not every machine lets a process be traced.
 #[test]
-fn d33_the_kernel_has_synced_what_is_accepted() {
+fn the_kernel_has_synced_what_is_accepted() {
     if std::env::var_os("JOURNAL_TRACE").is_none() {
         eprintln!("not traced: JOURNAL_TRACE is not set");
         return;

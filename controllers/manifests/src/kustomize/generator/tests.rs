@@ -164,7 +164,7 @@ fn what_kustomize_does_not_read_is_an_error() {
 }
 
 #[test]
-fn cg_3_a_literal_keeps_its_quotes() {
+fn a_literal_keeps_its_quotes() {
     let cases = [
         ("a=1", "2", "a=2"),
         ("a='1'", "2", "a='2'"),
@@ -185,7 +185,7 @@ fn cg_3_a_literal_keeps_its_quotes() {
 }
 
 #[test]
-fn cg_2_a_line_is_changed_in_its_place() {
+fn a_line_is_changed_in_its_place() {
     let file = "\u{feff}# heading\r\n  A=1\r\nB = two \r\nC\r\n";
     let changed = |key: &str, value: &str| {
         let lines = lines(file.as_bytes()).unwrap();
@@ -200,7 +200,7 @@ fn cg_2_a_line_is_changed_in_its_place() {
 }
 
 #[test]
-fn cg_13_what_a_line_cannot_say_is_not_written() {
+fn what_a_line_cannot_say_is_not_written() {
     let with_value = |content: &[u8], value| env_with_value(content, 0, value);
     assert_eq!(with_value(b"A=1\n", "two\nlines"), None);
     assert_eq!(with_value(b"A=1\n", "carriage return\r"), None);
@@ -219,7 +219,7 @@ fn cg_13_what_a_line_cannot_say_is_not_written() {
 }
 
 #[test]
-fn cg_4_a_line_is_taken_out() {
+fn a_line_is_taken_out() {
     assert_eq!(
         env_without(b"A=1\n# kept\nB=2", 11),
         Some(b"A=1\n# kept\n".to_vec())
@@ -233,7 +233,7 @@ fn cg_4_a_line_is_taken_out() {
 }
 
 #[test]
-fn cg_18_a_new_line_ends_as_the_others_do() {
+fn a_new_line_ends_as_the_others_do() {
     let cases: [(&[u8], &[u8]); 4] = [
         (b"", b"B=2\n"),
         (b"A=1\n", b"A=1\nB=2\n"),

@@ -5,7 +5,7 @@ use model::Actor;
 use super::*;
 
 #[test]
-fn a4_2_every_field_that_is_not_modelled_is_refused_by_its_own_name() {
+fn every_field_that_is_not_modelled_is_refused_by_its_own_name() {
     for (field, value) in [
         ("buildMetadata", "[originAnnotations]"),
         ("configurations", "[c.yaml]"),
@@ -45,7 +45,7 @@ fn a4_2_every_field_that_is_not_modelled_is_refused_by_its_own_name() {
 }
 
 #[test]
-fn a4_2_a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
+fn a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
     for (text, line) in [
         ("", ""),
         ("# nothing\n", ""),
@@ -87,7 +87,7 @@ fn a4_2_a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
 }
 
 #[test]
-fn a4_2_entries_without_a_meaning_are_refused() {
+fn entries_without_a_meaning_are_refused() {
     for (text, expected) in [
         ("images: [{newTag: '1'}]", "images"),
         ("images: [{name: nginx, newTag: 1}]", "images"),
@@ -140,7 +140,7 @@ fn a4_2_entries_without_a_meaning_are_refused() {
 }
 
 #[test]
-fn a4_2_operations_that_rename_an_object_are_refused() {
+fn operations_that_rename_an_object_are_refused() {
     let files = |patch| {
         [
             (
@@ -159,7 +159,7 @@ fn a4_2_operations_that_rename_an_object_are_refused() {
 }
 
 #[test]
-fn a4_2_the_least_able_is_asked_for_all_of_a_file() {
+fn the_least_able_is_asked_for_all_of_a_file() {
     let text = "resources: [1]\nnamePrefix: x\nimages: [{newTag: '1'}]\n";
     let issues = refused(&[("app/kustomization.yaml", text)], "app");
     assert_eq!(
@@ -174,7 +174,7 @@ fn a4_2_the_least_able_is_asked_for_all_of_a_file() {
 }
 
 #[test]
-fn a4_2_nothing_is_ever_fetched() {
+fn nothing_is_ever_fetched() {
     for spelled in [
         "https://example.com/org/repo?ref=main",
         "https://example.com/r.yaml",
@@ -201,7 +201,7 @@ fn a4_2_nothing_is_ever_fetched() {
 }
 
 #[test]
-fn d28_all_three_names_are_read_and_two_of_them_refused() {
+fn all_three_names_are_read_and_two_of_them_refused() {
     for name in ["kustomization.yaml", "kustomization.yml", "Kustomization"] {
         let path = format!("app/{name}");
         let files = [

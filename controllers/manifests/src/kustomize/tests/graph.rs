@@ -24,7 +24,7 @@ fn graph_of(files: &[(&str, &str)], path: &str) -> graph::Graph {
 }
 
 #[test]
-fn sc_18_only_what_a_build_reaches_is_read() {
+fn only_what_a_build_reaches_is_read() {
     let render = rendered(&LAYERS, "apps/x");
     let kinds: Vec<_> = render
         .objects
@@ -55,7 +55,7 @@ fn sc_18_only_what_a_build_reaches_is_read() {
 }
 
 #[test]
-fn sc_18_a_graph_knows_what_is_built_and_what_that_reads() {
+fn a_graph_knows_what_is_built_and_what_that_reads() {
     let graph = graph_of(&LAYERS, "apps");
     let below = folder("apps");
     assert_eq!(graph.roots(&below), [&folder("apps/x")]);
@@ -67,7 +67,7 @@ fn sc_18_a_graph_knows_what_is_built_and_what_that_reads() {
 }
 
 #[test]
-fn sc_18_files_that_argo_cd_would_not_read_are_known() {
+fn files_that_argo_cd_would_not_read_are_known() {
     let files = [
         (
             "app/kustomization.yaml",
@@ -99,7 +99,7 @@ fn sc_18_files_that_argo_cd_would_not_read_are_known() {
 }
 
 #[test]
-fn ga_2_a_circle_is_reported_at_one_file_wherever_one_starts() {
+fn a_circle_is_reported_at_one_file_wherever_one_starts() {
     let circle = [
         ("a/kustomization.yaml", "resources:\n- ../b\n"),
         ("b/kustomization.yaml", "namespace: x\nresources: [../c]\n"),
@@ -140,7 +140,7 @@ fn ga_2_a_circle_is_reported_at_one_file_wherever_one_starts() {
 }
 
 #[test]
-fn ga_3_what_stands_outside_is_named_as_the_overlay_spells_it() {
+fn what_stands_outside_is_named_as_the_overlay_spells_it() {
     let mut files = LAYERS;
     files[2].1 = "resources: [d.yaml]\nnamePrefix: x\n";
     let issues = refused(&files, "apps/x");
@@ -158,7 +158,7 @@ fn ga_3_what_stands_outside_is_named_as_the_overlay_spells_it() {
 }
 
 #[test]
-fn sc_19_nothing_leaves_the_repository_or_follows_a_link() {
+fn nothing_leaves_the_repository_or_follows_a_link() {
     for (entry, expected) in [
         ("../../x", "leads out of the repository"),
         ("/etc/x.yaml", "leads out of the repository"),
@@ -213,7 +213,7 @@ impl Contents for Broken {
 }
 
 #[test]
-fn ga_1_a_panic_refuses_and_what_cannot_be_read_is_tried_again() {
+fn a_panic_refuses_and_what_cannot_be_read_is_tried_again() {
     let files = repository(&LAYERS);
     let broken = Broken(AtomicUsize::new(0));
     let tree = FileTree {
@@ -231,7 +231,7 @@ fn ga_1_a_panic_refuses_and_what_cannot_be_read_is_tried_again() {
 }
 
 #[test]
-fn sc_18_what_stays_the_same_is_parsed_once() {
+fn what_stays_the_same_is_parsed_once() {
     /// Counts what is read.
     struct Counting<'f>(&'f FilesInMemory, AtomicUsize);
     impl Contents for Counting<'_> {

@@ -45,7 +45,7 @@ const ENVIRONMENTS: [(&str, &str); 6] = [
 ];
 
 #[test]
-fn rf_5_a_folder_is_plain_a_root_an_overlay_or_covers_several_roots() {
+fn a_folder_is_plain_a_root_an_overlay_or_covers_several_roots() {
     for (path, expected) in [
         ("nowhere", "Plain"),
         ("app/base", "KustomizeRoot ."),
@@ -69,7 +69,7 @@ fn rf_5_a_folder_is_plain_a_root_an_overlay_or_covers_several_roots() {
 }
 
 #[test]
-fn pl_6_rf_5_a_root_reached_through_nested_bases_inside_the_folder_is_one() {
+fn a_root_reached_through_nested_bases_inside_the_folder_is_one() {
     let files = [
         ("app/live/kustomization.yaml", "resources: [middle]\n"),
         ("app/live/middle/kustomization.yaml", "resources: [base]\n"),
@@ -83,7 +83,7 @@ fn pl_6_rf_5_a_root_reached_through_nested_bases_inside_the_folder_is_one() {
 }
 
 #[test]
-fn rf_5_bases_are_spelled_as_the_root_spells_them_or_reaches_them() {
+fn bases_are_spelled_as_the_root_spells_them_or_reaches_them() {
     let files = [
         (
             "a/b/kustomization.yaml",
@@ -120,7 +120,7 @@ fn rf_5_bases_are_spelled_as_the_root_spells_them_or_reaches_them() {
 }
 
 #[test]
-fn rf_5_what_only_patches_and_generators_read_is_no_base() {
+fn what_only_patches_and_generators_read_is_no_base() {
     let files = [
         (
             "a/kustomization.yaml",

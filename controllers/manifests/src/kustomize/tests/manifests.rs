@@ -9,7 +9,7 @@ fn data(text: &str) -> Value {
 }
 
 #[test]
-fn d29_values_are_what_kustomize_reads() {
+fn values_are_what_kustomize_reads() {
     for (text, expected) in [
         (
             "data: {k: yes, l: 0777, m: 2024-01-01, n: ~}\n",
@@ -33,7 +33,7 @@ fn d29_values_are_what_kustomize_reads() {
 }
 
 #[test]
-fn d29_annotations_are_texts_as_they_are_written() {
+fn annotations_are_texts_as_they_are_written() {
     let with = |annotations: &str| {
         let text = format!("{CONFIG_MAP}  annotations: {annotations}\n");
         of_one("", &text)[0]["metadata"].clone()
@@ -47,7 +47,7 @@ fn d29_annotations_are_texts_as_they_are_written() {
 }
 
 #[test]
-fn d29_lists_are_taken_apart_and_come_last() {
+fn lists_are_taken_apart_and_come_last() {
     let text = "apiVersion: v1
 kind: ConfigMapList
 items:
@@ -70,7 +70,7 @@ items:
 }
 
 #[test]
-fn d29_what_is_local_takes_part_and_is_left_out() {
+fn what_is_local_takes_part_and_is_left_out() {
     let text = format!(
         "{CONFIG_MAP}  annotations: {{config.kubernetes.io/local-config: 'true'}}\n---\n{}  annotations: {{config.kubernetes.io/local-config: 'false'}}\n",
         CONFIG_MAP.replace(": c", ": d")
@@ -81,7 +81,7 @@ fn d29_what_is_local_takes_part_and_is_left_out() {
 }
 
 #[test]
-fn d29_what_kustomize_would_not_build_is_refused_at_its_place() {
+fn what_kustomize_would_not_build_is_refused_at_its_place() {
     for (text, line) in [
         ("a: [\n", 2),
         ("abc\n", 1),
@@ -128,7 +128,7 @@ fn d29_what_kustomize_would_not_build_is_refused_at_its_place() {
 }
 
 #[test]
-fn d29_an_object_that_is_there_twice_is_refused() {
+fn an_object_that_is_there_twice_is_refused() {
     let twice = format!("{CONFIG_MAP}---\n{CONFIG_MAP}  namespace: default\n");
     assert_eq!(
         refused_one("", &twice),
@@ -160,7 +160,7 @@ fn d29_an_object_that_is_there_twice_is_refused() {
 
 /// Kustomize writes every object once before anybody sees it, which leaves traces of how it was written.
 #[test]
-fn d29_how_a_value_is_written_shows_in_three_places() {
+fn how_a_value_is_written_shows_in_three_places() {
     assert_eq!(
         data("data: {a: , b, c: ~}\n"),
         json!({"a": "", "b": "", "c": null})

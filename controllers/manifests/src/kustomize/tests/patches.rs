@@ -5,7 +5,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn d29_patches_find_their_objects() {
+fn patches_find_their_objects() {
     let two = format!(
         "{CONFIG_MAP}  labels: {{app: a}}\n---\n{}  namespace: q\n",
         CONFIG_MAP.replace(": c", ": d")
@@ -100,7 +100,7 @@ fn d29_patches_find_their_objects() {
 }
 
 #[test]
-fn d29_a_patch_names_an_object_as_it_was_before_the_namespace_of_its_own_kustomization() {
+fn a_patch_names_an_object_as_it_was_before_the_namespace_of_its_own_kustomization() {
     for (namespace, builds) in [
         ("q", true),
         ("base", true),
@@ -131,7 +131,7 @@ fn d29_a_patch_names_an_object_as_it_was_before_the_namespace_of_its_own_kustomi
 }
 
 #[test]
-fn d29_a_patch_with_a_target_takes_labels_for_texts() {
+fn a_patch_with_a_target_takes_labels_for_texts() {
     let text = format!("{CONFIG_MAP}  labels: {{app: a, b: c}}\n");
     let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c, labels: {app: ~, n: 0777}}\n";
     let labels = |entry: &str| {
@@ -152,7 +152,7 @@ fn d29_a_patch_with_a_target_takes_labels_for_texts() {
 
 /// Of two places that change together a patch decides at the last one.
 #[test]
-fn d29_of_what_is_tied_together_the_last_change_counts() {
+fn of_what_is_tied_together_the_last_change_counts() {
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, labels: {app: b}}\nspec: {template: {metadata: {labels: {app: c}}}}\n";
     let objects = objects(&[
         (
@@ -174,7 +174,7 @@ fn d29_of_what_is_tied_together_the_last_change_counts() {
 }
 
 #[test]
-fn d29_a_patch_with_a_target_is_read_in_the_version_that_it_lies_over() {
+fn a_patch_with_a_target_is_read_in_the_version_that_it_lies_over() {
     let containers = |api_version: &str| {
         let text = DEPLOYMENT.replace("apps/v1", api_version);
         let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: x}\nspec: {template: {spec: {containers: [{name: side}]}}}\n";

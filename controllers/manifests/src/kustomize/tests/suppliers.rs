@@ -54,7 +54,7 @@ fn told_of(files: &[(&str, &str)], render: &Render, node: &Node) -> String {
 const IMAGE: [&str; 6] = ["spec", "template", "spec", "containers", "0", "image"];
 
 #[test]
-fn ov_2_the_entry_that_wrote_last_supplied_it() {
+fn the_entry_that_wrote_last_supplied_it() {
     let with = |overlay: &'static str, base: &'static str| {
         [
             ("base/kustomization.yml", base),
@@ -181,7 +181,7 @@ fn ov_2_the_entry_that_wrote_last_supplied_it() {
 }
 
 #[test]
-fn ov_2_places_count_from_the_start_of_the_file() {
+fn places_count_from_the_start_of_the_file() {
     let marked = format!("\u{feff}# é\n{CONFIG_MAP}x: &a {{b: c}}\ndata:\n  k: *a\n");
     let files = [
         (
@@ -199,7 +199,7 @@ fn ov_2_places_count_from_the_start_of_the_file() {
 }
 
 #[test]
-fn ov_2_every_object_knows_where_it_came_from() {
+fn every_object_knows_where_it_came_from() {
     let two = format!(
         "---\n{CONFIG_MAP}---\n# between\n---\n{}",
         CONFIG_MAP.replace(": c", ": d")
@@ -244,7 +244,7 @@ fn ov_2_every_object_knows_where_it_came_from() {
 }
 
 #[test]
-fn ov_2_a_reference_is_supplied_by_what_it_follows() {
+fn a_reference_is_supplied_by_what_it_follows() {
     let supplied_to = |subject: &str| {
         let binding = format!(
             "apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\nmetadata: {{name: b}}\nroleRef: {{apiGroup: rbac.authorization.k8s.io, kind: Role, name: r}}\nsubjects:\n- {{kind: ServiceAccount, name: sa, namespace: {subject}}}\n---\napiVersion: v1\nkind: ServiceAccount\nmetadata: {{name: sa, namespace: old}}\n"

@@ -34,7 +34,7 @@ fn beside(object: &Object, taken: &[&str]) -> Result<Placed, Unplaced> {
 }
 
 #[test]
-fn pl_1_the_first_rung_decides() {
+fn the_first_rung_decides() {
     let both = placement(
         &[
             ("v1/configmaps", "a/{name}.yaml"),
@@ -58,7 +58,7 @@ fn pl_1_the_first_rung_decides() {
 }
 
 #[test]
-fn pl_4_the_built_in_path_names_the_object() {
+fn the_built_in_path_names_the_object() {
     for (object, expected) in [
         (config_map("app"), "live/team-a/configmaps/app.yaml"),
         (deployment(), "live/team-a/apps/deployments/api.yaml"),
@@ -73,7 +73,7 @@ fn pl_4_the_built_in_path_names_the_object() {
 }
 
 #[test]
-fn pl_4_a_document_never_takes_a_name_that_means_something_else() {
+fn a_document_never_takes_a_name_that_means_something_else() {
     for (name, expected) in [
         (
             "kustomization",
@@ -95,7 +95,7 @@ fn pl_4_a_document_never_takes_a_name_that_means_something_else() {
 }
 
 #[test]
-fn pl_5_beside_the_root_the_shortest_free_name_is_taken() {
+fn beside_the_root_the_shortest_free_name_is_taken() {
     let object = deployment();
     let taken = [
         "live/app/api.yaml",
@@ -120,7 +120,7 @@ fn pl_5_beside_the_root_the_shortest_free_name_is_taken() {
 }
 
 #[test]
-fn pl_6_without_one_root_the_built_in_path_is_left() {
+fn without_one_root_the_built_in_path_is_left() {
     let placed = place(&Placement::default(), &deployment()).unwrap();
     assert_eq!(
         placed.path.as_str(),
@@ -129,7 +129,7 @@ fn pl_6_without_one_root_the_built_in_path_is_left() {
 }
 
 #[test]
-fn pl_13_the_path_is_checked_again_when_it_is_rendered() {
+fn the_path_is_checked_again_when_it_is_rendered() {
     let long = config_map(&"x".repeat(253));
     for placement in [
         Placement::default(),
@@ -153,7 +153,7 @@ fn pl_13_the_path_is_checked_again_when_it_is_rendered() {
 }
 
 #[test]
-fn pl_18_each_rung_has_the_label_that_placements_are_counted_by() {
+fn each_rung_has_the_label_that_placements_are_counted_by() {
     let labels = [
         (PlacementSource::ByType, "by_type"),
         (PlacementSource::Default, "default"),
@@ -166,7 +166,7 @@ fn pl_18_each_rung_has_the_label_that_placements_are_counted_by() {
 }
 
 #[test]
-fn pl_19_a_template_without_a_legal_path_never_falls_to_the_next_rung() {
+fn a_template_without_a_legal_path_never_falls_to_the_next_rung() {
     let declared = placement(
         &[
             ("v1/configmaps", "{name}.yaml"),

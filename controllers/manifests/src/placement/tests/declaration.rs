@@ -7,7 +7,7 @@ use super::*;
 use crate::plan::PlacementSource;
 
 #[test]
-fn pl_3_a_key_names_one_type_in_one_version() {
+fn a_key_names_one_type_in_one_version() {
     for key in [
         "v1/configmaps",
         "apps/v1/deployments",
@@ -43,7 +43,7 @@ fn pl_3_a_key_names_one_type_in_one_version() {
 }
 
 #[test]
-fn pl_14_b078_a_route_of_a_sensitive_type_names_one_object() {
+fn a_route_of_a_sensitive_type_names_one_object() {
     for good in [
         "{namespace}/secrets/{name}.yaml",
         "{name}-{namespace|_x}{sensitiveSuffix}",
@@ -67,7 +67,7 @@ fn pl_14_b078_a_route_of_a_sensitive_type_names_one_object() {
 }
 
 #[test]
-fn pl_14_a_bundling_default_needs_a_route_for_each_sensitive_type() {
+fn a_bundling_default_needs_a_route_for_each_sensitive_type() {
     let secrets = ("v1/secrets", "{namespace}/{name}.yaml");
     for good in [
         "{namespace}/{group}/{resource}/{name}.yaml",
@@ -109,7 +109,7 @@ fn pl_14_a_bundling_default_needs_a_route_for_each_sensitive_type() {
 }
 
 #[test]
-fn pl_14_a_sensitive_object_that_still_reaches_a_shared_path_is_refused() {
+fn a_sensitive_object_that_still_reaches_a_shared_path_is_refused() {
     let bundle = placement(
         &[("v1/secrets", "{namespace}/{name}.yaml")],
         Some("{namespace}/all.yaml"),
@@ -125,7 +125,7 @@ fn pl_14_a_sensitive_object_that_still_reaches_a_shared_path_is_refused() {
 }
 
 #[test]
-fn pl_14_every_fault_is_reported_at_once_with_its_field() {
+fn every_fault_is_reported_at_once_with_its_field() {
     let by_type = [
         ("apps/deployments", "{nmae}.yaml"),
         ("apps/v1/deployments", "/{name}"),

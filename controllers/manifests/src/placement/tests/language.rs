@@ -10,7 +10,7 @@ fn faults(template: &str) -> Vec<String> {
 }
 
 #[test]
-fn pl_7_every_variable_of_the_guide_renders_as_documented() {
+fn every_variable_of_the_guide_renders_as_documented() {
     for (variable, namespaced, core, cluster) in [
         ("{name}", "api", "app", "admin"),
         ("{namespace}", "team-a", "team-a", "_cluster"),
@@ -57,7 +57,7 @@ fn pl_7_every_variable_of_the_guide_renders_as_documented() {
 }
 
 #[test]
-fn pl_7_nothing_else_is_a_variable() {
+fn nothing_else_is_a_variable() {
     for (template, part) in [
         ("{uid}.yaml", "{uid} is not a variable"),
         ("{Name}.yaml", "write {name}"),
@@ -78,7 +78,7 @@ fn pl_7_nothing_else_is_a_variable() {
 }
 
 #[test]
-fn pl_8_only_namespace_and_label_take_a_fallback() {
+fn only_namespace_and_label_take_a_fallback() {
     let long = "a".repeat(63);
     for fallback in ["_global", "A.b-c_d", "", "...", long.as_str()] {
         for variable in ["namespace", "label:team"] {
@@ -107,7 +107,7 @@ fn pl_8_only_namespace_and_label_take_a_fallback() {
 }
 
 #[test]
-fn pl_9_what_is_absent_has_a_bucket() {
+fn what_is_absent_has_a_bucket() {
     let none = config_map("a");
     let empty = config_map("a").labeled(json!({"team": ""}));
     let set = config_map("a").labeled(json!({"team": "payments"}));
@@ -144,7 +144,7 @@ fn pl_9_what_is_absent_has_a_bucket() {
 }
 
 #[test]
-fn pl_10_a_value_stays_within_its_segment() {
+fn a_value_stays_within_its_segment() {
     let role = cluster_role("a\\b:c");
     assert_eq!(rendered("x/{name}.yaml", &role), "live/x/a%5Cb%3Ac.yaml");
     let odd = config_map("a").labeled(json!({"team": "../b%"}));
@@ -164,7 +164,7 @@ fn pl_10_a_value_stays_within_its_segment() {
 }
 
 #[test]
-fn pl_11_b076_an_empty_segment_disappears_and_an_empty_value_does_not() {
+fn an_empty_segment_disappears_and_an_empty_value_does_not() {
     let object = config_map("app");
     for (template, expected) in [
         ("{group}/{resource}/{name}.yaml", "configmaps/app.yaml"),
@@ -181,7 +181,7 @@ fn pl_11_b076_an_empty_segment_disappears_and_an_empty_value_does_not() {
 }
 
 #[test]
-fn pl_12_a_label_that_is_taken_out_is_rejected() {
+fn a_label_that_is_taken_out_is_rejected() {
     for key in [
         "kustomize.toolkit.fluxcd.io/name",
         "kro.run/owned",
@@ -197,7 +197,7 @@ fn pl_12_a_label_that_is_taken_out_is_rejected() {
 }
 
 #[test]
-fn pl_13_a_template_is_the_relative_path_of_a_yaml_file() {
+fn a_template_is_the_relative_path_of_a_yaml_file() {
     for good in [
         "all.yaml",
         "{name}.yml",

@@ -33,7 +33,7 @@ fn codes<const N: usize>(codes: [(&str, RefusalCode); N]) -> BTreeMap<String, Re
 }
 
 #[test]
-fn pl_15_new_objects_share_a_new_file_in_the_order_of_their_identities() {
+fn new_objects_share_a_new_file_in_the_order_of_their_identities() {
     let (a, b, d) = (config_map("a"), config_map("b"), deployment());
     let expected = (names(["a", "b", "api"]), codes([]));
     for objects in [[&a, &b, &d], [&d, &b, &a], [&b, &d, &a]] {
@@ -43,7 +43,7 @@ fn pl_15_new_objects_share_a_new_file_in_the_order_of_their_identities() {
 }
 
 #[test]
-fn pl_16_a_new_object_joins_a_file_only_without_loss() {
+fn a_new_object_joins_a_file_only_without_loss() {
     let objects = [config_map("a")];
     let joins = admitted(Occupant::Plain { appendable: true }, &objects);
     assert_eq!(joins, (names(["a"]), codes([])));
@@ -56,7 +56,7 @@ fn pl_16_a_new_object_joins_a_file_only_without_loss() {
 }
 
 #[test]
-fn se_2_a_sensitive_object_never_shares_a_file() {
+fn a_sensitive_object_never_shares_a_file() {
     let append = RefusalCode::SensitiveAppend;
     let mixed = RefusalCode::MixedSensitivityNewFile;
     let onto = RefusalCode::PlaintextOntoEncrypted;
@@ -96,7 +96,7 @@ fn se_2_a_sensitive_object_never_shares_a_file() {
 }
 
 #[test]
-fn se_2_a_plain_object_never_gets_the_name_of_an_encrypted_file() {
+fn a_plain_object_never_gets_the_name_of_an_encrypted_file() {
     let encrypted = placement(&[("v1/configmaps", "{namespace}/{name}.sops.yaml")], None);
     let refused = place(&encrypted, &config_map("a")).unwrap_err();
     assert_eq!(refused.code(), RefusalCode::PlaintextOntoEncrypted);
@@ -105,7 +105,7 @@ fn se_2_a_plain_object_never_gets_the_name_of_an_encrypted_file() {
 }
 
 #[test]
-fn pl_13_no_path_lies_below_a_new_file() {
+fn no_path_lies_below_a_new_file() {
     let newcomers: NewDocuments = [
         ("x.yaml/y/a.yaml", config_map("a")),
         ("x.yaml", config_map("b")),

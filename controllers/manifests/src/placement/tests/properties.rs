@@ -58,7 +58,7 @@ fn any_template() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn pl_13_no_template_leaves_the_folder(template in any_template(), object in any_object()) {
+    fn no_template_leaves_the_folder(template in any_template(), object in any_object()) {
         let key = TypeKey::of(&object.served).to_string();
         if let Ok(declared) = read(&[(key.as_str(), template.as_str())], None)
             && let Ok(placed) = place(&declared, &object)
@@ -75,7 +75,7 @@ proptest! {
     }
 
     #[test]
-    fn pl_4_two_identities_never_share_a_built_in_path(a in any_object(), b in any_object()) {
+    fn two_identities_never_share_a_built_in_path(a in any_object(), b in any_object()) {
         let (first, second) = (place(&Placement::default(), &a), place(&Placement::default(), &b));
         if let (Ok(first), Ok(second)) = (first, second) {
             prop_assert_eq!(a.id == b.id, first.path == second.path);
@@ -83,7 +83,7 @@ proptest! {
     }
 
     #[test]
-    fn pl_7_no_text_breaks_the_parser(text in "\\PC{0,40}", odd in "[{}|/a-z:.]{0,24}") {
+    fn no_text_breaks_the_parser(text in "\\PC{0,40}", odd in "[{}|/a-z:.]{0,24}") {
         let _read: Vec<_> = [Template::parse(&text), Template::parse(&odd)].into();
         let _key: Vec<_> = [TypeKey::parse(&text), TypeKey::parse(&odd)].into();
     }

@@ -33,7 +33,7 @@ fn default(shape: &Shape, path: &str) -> Value {
 }
 
 #[test]
-fn d27_every_kind_with_a_pod_knows_the_defaults_of_pods() {
+fn every_kind_with_a_pod_knows_the_defaults_of_pods() {
     let defaults = Defaults::builtin();
     let template = "spec.template.spec";
     let kinds = [
@@ -65,7 +65,7 @@ fn d27_every_kind_with_a_pod_knows_the_defaults_of_pods() {
 }
 
 #[test]
-fn d27_a_version_has_its_own_defaults() {
+fn a_version_has_its_own_defaults() {
     let defaults = Defaults::builtin();
     let of = |version| defaults.of(&served("autoscaling", "horizontalpodautoscalers", version));
     let percentage = "spec.targetCPUUtilizationPercentage";
@@ -76,7 +76,7 @@ fn d27_a_version_has_its_own_defaults() {
 }
 
 #[test]
-fn d27_a_crd_gives_each_served_version_its_defaults() {
+fn a_crd_gives_each_served_version_its_defaults() {
     let schema = |size: u32| {
         json!({"openAPIV3Schema": {"type": "object", "properties": {
             "metadata": {"type": "object", "default": {}},

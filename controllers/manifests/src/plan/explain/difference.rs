@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn e5_every_leaf_that_differs_is_named() {
+    fn every_leaf_that_differs_is_named() {
         assert_eq!(
             fields(
                 json!({"a": 1, "b": {"c": "x", "gone": {}}, "same": [1.0]}),
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn e5_what_is_told_is_in_no_debug_output() {
+    fn what_is_told_is_in_no_debug_output() {
         let told = ShownValue::of(Some(&json!("hunter2")));
         assert_eq!(format!("{told:?}"), "Value");
     }

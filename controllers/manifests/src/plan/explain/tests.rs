@@ -95,7 +95,7 @@ fn changed(diff: &str) -> Vec<&str> {
 }
 
 #[test]
-fn e5_a_token_is_explained_with_both_values_and_the_lines_to_change() {
+fn a_token_is_explained_with_both_values_and_the_lines_to_change() {
     let text = document(
         "app",
         "data:\n  count: \"1\"\n  host: a.${DOMAIN} # ours\n  other: x\n  zone: ${ZONE}\n",
@@ -130,7 +130,7 @@ fn e5_a_token_is_explained_with_both_values_and_the_lines_to_change() {
 }
 
 #[test]
-fn e5_a_document_of_another_version_is_explained_with_the_line_of_its_version() {
+fn a_document_of_another_version_is_explained_with_the_line_of_its_version() {
     let old = "kind: Deployment\napiVersion: apps/v1beta2 # old\nmetadata: {name: d, namespace: team-a}\nspec: {replicas: 1}\n";
     let files = files(&[("live/d.yaml", old)]);
     let live = object(json!({
@@ -157,7 +157,7 @@ fn e5_a_document_of_another_version_is_explained_with_the_line_of_its_version() 
 }
 
 #[test]
-fn e5_a_document_that_cannot_be_edited_is_explained_with_the_lines_in_the_way() {
+fn a_document_that_cannot_be_edited_is_explained_with_the_lines_in_the_way() {
     let text = document("app", "data:\n  a: \"0\"\n  b: \"1\" # kept\n  a: \"1\"\n");
     let two = format!("{}---\n{text}", document("other", ""));
     let files = files(&[("live/x.yaml", &two)]);
@@ -187,7 +187,7 @@ fn e5_a_document_that_cannot_be_edited_is_explained_with_the_lines_in_the_way() 
 }
 
 #[test]
-fn e5_a_hidden_path_is_explained_with_the_pattern_that_hides_it() {
+fn a_hidden_path_is_explained_with_the_pattern_that_hides_it() {
     let wish = config_map("app", json!({"a": "1"}));
     for (rules, line, change) in [
         (
@@ -215,7 +215,7 @@ fn e5_a_hidden_path_is_explained_with_the_pattern_that_hides_it() {
 }
 
 #[test]
-fn e5_nothing_of_a_sensitive_object_is_told() {
+fn nothing_of_a_sensitive_object_is_told() {
     let secret = |value: &str| {
         json!({
             "apiVersion": "v1", "kind": "Secret", "type": "Opaque",
@@ -242,7 +242,7 @@ fn e5_nothing_of_a_sensitive_object_is_told() {
 }
 
 #[test]
-fn e5_a_refused_placement_is_explained_with_a_template_that_has_room() {
+fn a_refused_placement_is_explained_with_a_template_that_has_room() {
     let mut policy = policy();
     let templates = [("v1/configmaps", "notes.md/{name}.yaml")];
     policy.placement =
@@ -263,7 +263,7 @@ fn e5_a_refused_placement_is_explained_with_a_template_that_has_room() {
 }
 
 #[test]
-fn e5_the_issues_of_a_folder_are_explained_one_by_one() {
+fn the_issues_of_a_folder_are_explained_one_by_one() {
     let pair = format!(
         "{}---\n{}",
         document("a", "data: {k: \"1\"}\n"),
@@ -316,7 +316,7 @@ fn e5_the_issues_of_a_folder_are_explained_one_by_one() {
 }
 
 #[test]
-fn e5_only_the_mode_that_explains_does() {
+fn only_the_mode_that_explains_does() {
     let text = document("app", "data: {a: \"${X}\"}\n");
     let files = files(&[("live/x.yaml", &text)]);
     let wish: [Intent; 1] = [upsert(&config_map("app", json!({"a": "secret-value"})))];
@@ -334,7 +334,7 @@ fn e5_only_the_mode_that_explains_does() {
 }
 
 #[test]
-fn e5_an_item_with_tokens_that_is_not_live_is_taken_out_whole() {
+fn an_item_with_tokens_that_is_not_live_is_taken_out_whole() {
     let text = document(
         "app",
         "env:\n- name: A\n  value: ${A}\n  other: ${B}\n- name: B\n  value: b\n",

@@ -26,7 +26,7 @@ fn shuffled(bed: &Bed, intents: &[Intent]) -> Bed {
 }
 
 #[test]
-fn pi_6_edits_removals_and_new_objects_of_one_kustomization_land_together() {
+fn edits_removals_and_new_objects_of_one_kustomization_land_together() {
     let bed = folder(BUSY);
     let intents = [
         bed.upsert(&web(5, "nginx:1.2")),
@@ -49,7 +49,7 @@ fn pi_6_edits_removals_and_new_objects_of_one_kustomization_land_together() {
 }
 
 #[test]
-fn d53_a_file_that_empties_while_another_comes_is_one_change_of_the_list() {
+fn a_file_that_empties_while_another_comes_is_one_change_of_the_list() {
     let bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
     let intents = [
         removal("a"),
@@ -66,7 +66,7 @@ fn d53_a_file_that_empties_while_another_comes_is_one_change_of_the_list() {
 }
 
 #[test]
-fn d53_the_last_object_may_go_while_one_comes() {
+fn the_last_object_may_go_while_one_comes() {
     let bed = Bed::new()
         .with(ROOT, "namespace: demo\nresources:\n- a.yaml\n")
         .with("apps/a.yaml", &bare("a", "x"));
@@ -85,7 +85,7 @@ fn d53_the_last_object_may_go_while_one_comes() {
 }
 
 #[test]
-fn ov_8_an_entry_changes_when_all_its_objects_want_the_same() {
+fn an_entry_changes_when_all_its_objects_want_the_same() {
     let mut bed = folder(BUSY);
     bed.put(
         "apps/all.yaml",
@@ -112,7 +112,7 @@ fn ov_8_an_entry_changes_when_all_its_objects_want_the_same() {
 }
 
 #[test]
-fn rp_1_a_replay_on_another_tip_does_what_was_decided() {
+fn a_replay_on_another_tip_does_what_was_decided() {
     let mut bed = folder(BUSY);
     let intents = [
         bed.upsert(&web(5, "nginx:1.2")),
@@ -149,7 +149,7 @@ fn rp_1_a_replay_on_another_tip_does_what_was_decided() {
 }
 
 #[test]
-fn dl_1_prune_modes_count_in_builds() {
+fn prune_modes_count_in_builds() {
     let sweep = |bed: &Bed| {
         bed.sweep(
             TypeId::new("", "configmaps"),
@@ -174,7 +174,7 @@ fn dl_1_prune_modes_count_in_builds() {
 }
 
 #[test]
-fn a4_3_a_file_of_two_kustomizations_is_neither_changed_nor_removed_for_one() {
+fn a_file_of_two_kustomizations_is_neither_changed_nor_removed_for_one() {
     let mut bed = Bed::new()
         .with(
             "apps/x/kustomization.yaml",
@@ -198,7 +198,7 @@ fn a4_3_a_file_of_two_kustomizations_is_neither_changed_nor_removed_for_one() {
 }
 
 #[test]
-fn md_3_documents_of_one_file_come_go_and_change_in_a_build() {
+fn documents_of_one_file_come_go_and_change_in_a_build() {
     let mut bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n")
         .placed([("v1/configmaps", "all.yaml")]);
     let three = format!(
@@ -225,7 +225,7 @@ fn md_3_documents_of_one_file_come_go_and_change_in_a_build() {
 }
 
 #[test]
-fn pj_9_an_object_of_another_applier_is_left_out_of_a_build() {
+fn an_object_of_another_applier_is_left_out_of_a_build() {
     let mut bed = folder(BUSY);
     let flux = "  labels: {kustomize.toolkit.fluxcd.io/name: x, kustomize.toolkit.fluxcd.io/namespace: flux-system}\n";
     let live = config("a", "z").replace("  name:", &format!("{flux}  name:"));

@@ -23,7 +23,7 @@ fn forget() -> Intent {
 }
 
 #[test]
-fn rg_8_a_encrypted_file_is_listed_changed_and_taken_out() {
+fn a_encrypted_file_is_listed_changed_and_taken_out() {
     for root in [
         "namespace: demo\nresources:\n- web.yaml\n- all.yaml\n",
         "resources:\n- web.yaml\n- all.yaml\n",
@@ -51,7 +51,7 @@ fn rg_8_a_encrypted_file_is_listed_changed_and_taken_out() {
 }
 
 #[test]
-fn se_7_a_plain_secret_that_is_listed_is_replaced_with_its_entry() {
+fn a_plain_secret_that_is_listed_is_replaced_with_its_entry() {
     let plain = secret("YQ==").replace("  namespace: demo\n", "");
     let mut bed =
         encrypted("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n- login.yaml # secret\n");
@@ -89,7 +89,7 @@ fn se_7_a_plain_secret_that_is_listed_is_replaced_with_its_entry() {
 }
 
 #[test]
-fn se_1_without_a_key_a_secret_is_refused_and_its_neighbours_land() {
+fn without_a_key_a_secret_is_refused_and_its_neighbours_land() {
     let mut bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
     let outcome = bed.apply(&[bed.upsert(&secret("YQ==")), bed.upsert(&config("new", "x"))]);
     assert_eq!(outcome.refusals().count(), 1);
@@ -97,7 +97,7 @@ fn se_1_without_a_key_a_secret_is_refused_and_its_neighbours_land() {
 }
 
 #[test]
-fn rg_6_a_root_that_is_made_lists_encrypted_files_and_no_configuration() {
+fn a_root_that_is_made_lists_encrypted_files_and_no_configuration() {
     let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
     bed.policy.bootstrap = true;
     let read = manifests::Placement::read(

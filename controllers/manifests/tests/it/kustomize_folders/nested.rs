@@ -22,7 +22,7 @@ fn own_base(more: &str) -> Bed {
 }
 
 #[test]
-fn ov_3_a_base_of_the_same_folder_is_edited_itself() {
+fn a_base_of_the_same_folder_is_edited_itself() {
     let mut bed = own_base("");
     assert_eq!(bed.mirror(&web(4, "nginx:2")).len(), 4);
     assert_eq!(bed.text(ROOT), "namespace: demo\nresources:\n- base\n");
@@ -40,7 +40,7 @@ fn ov_3_a_base_of_the_same_folder_is_edited_itself() {
 }
 
 #[test]
-fn rg_1_the_nearest_kustomization_lists_a_new_file() {
+fn the_nearest_kustomization_lists_a_new_file() {
     let mut bed = own_base("");
     let read = Placement::read(
         [("v1/configmaps", "base/{name}.yaml")],
@@ -59,7 +59,7 @@ fn rg_1_the_nearest_kustomization_lists_a_new_file() {
 }
 
 #[test]
-fn ov_11_an_overlay_over_a_base_elsewhere_gets_objects_of_its_own() {
+fn an_overlay_over_a_base_elsewhere_gets_objects_of_its_own() {
     let mut bed = Bed::new()
         .with(ROOT, "namespace: demo\nresources:\n- ../base\n")
         .with(
@@ -92,7 +92,7 @@ fn ov_11_an_overlay_over_a_base_elsewhere_gets_objects_of_its_own() {
 }
 
 #[test]
-fn rg_4_builds_elsewhere_keep_working() {
+fn builds_elsewhere_keep_working() {
     // Somebody else patches and counts what is in the folder.
     let elsewhere = |bed: Bed, root: &str| {
         bed.with("prod/kustomization.yaml", root).with(
@@ -124,7 +124,7 @@ fn rg_4_builds_elsewhere_keep_working() {
 }
 
 #[test]
-fn sc_6_what_is_hidden_and_built_is_read_and_never_written() {
+fn what_is_hidden_and_built_is_read_and_never_written() {
     for pattern in ["/base/", "a.yaml"] {
         let mut bed = own_base("").with("apps/.gittargetignore", &format!("{pattern}\n"));
         assert_eq!(bed.mirror(&config("a", "x")), Vec::<String>::new());
@@ -135,7 +135,7 @@ fn sc_6_what_is_hidden_and_built_is_read_and_never_written() {
 }
 
 #[test]
-fn rg_6_a_root_that_is_made_takes_in_what_is_a_document_and_builds() {
+fn a_root_that_is_made_takes_in_what_is_a_document_and_builds() {
     let mut bed = Bed::new()
         .with("apps/one.yaml", &config("one", "x"))
         .with(
@@ -187,7 +187,7 @@ fn the_whole_repository_may_be_the_folder() {
 }
 
 #[test]
-fn cg_8_generators_with_several_inputs_take_what_has_one_place() {
+fn generators_with_several_inputs_take_what_has_one_place() {
     let mut bed = Bed::new()
         .with(ROOT, "namespace: demo\ngeneratorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: conf\n  envs: [a.env, b.env]\n  literals: [c=3]\n  files: [d=d.txt]\n")
         .with("apps/a.env", "# a\r\na=1\r\n")

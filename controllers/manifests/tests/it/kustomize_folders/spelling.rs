@@ -27,7 +27,7 @@ fn lives(root: &str) {
 }
 
 #[test]
-fn st_13_a_kustomization_lives_in_every_spelling() {
+fn a_kustomization_lives_in_every_spelling() {
     for root in [
         "namespace: demo\nresources:\n- web.yaml\n- all.yaml\n",
         "namespace: demo\nresources:\n- web.yaml\n- all.yaml",
@@ -56,7 +56,7 @@ fn st_13_a_kustomization_lives_in_every_spelling() {
 }
 
 #[test]
-fn dl_6_a_file_among_the_bases_goes_with_its_entry() {
+fn a_file_among_the_bases_goes_with_its_entry() {
     let mut bed = folder("namespace: demo\nbases: [all.yaml]\nresources: [web.yaml]\n");
     bed.apply(&[removal("a"), removal("b")]);
     assert_eq!(bed.find("apps/all.yaml"), None);
@@ -67,7 +67,7 @@ fn dl_6_a_file_among_the_bases_goes_with_its_entry() {
 }
 
 #[test]
-fn st_13_entries_are_edited_in_every_spelling() {
+fn entries_are_edited_in_every_spelling() {
     for (entries, tag) in [
         (
             "images:\n- name: nginx\n  newTag: '1.1'\nreplicas:\n- name: web\n  count: 2\n",
@@ -112,7 +112,7 @@ fn st_13_entries_are_edited_in_every_spelling() {
 }
 
 #[test]
-fn st_11_a_new_file_is_listed_in_a_list_that_has_a_name() {
+fn a_new_file_is_listed_in_a_list_that_has_a_name() {
     for root in [
         "namespace: demo\nresources: &r\n- web.yaml\n- all.yaml\nvars: &v []\ncrds: *v\n",
         "namespace: demo\ncommonLabels: &l {}\ncommonAnnotations: *l\nresources: [web.yaml, all.yaml]\n",
@@ -124,7 +124,7 @@ fn st_11_a_new_file_is_listed_in_a_list_that_has_a_name() {
 }
 
 #[test]
-fn pl_10_names_that_yaml_reads_otherwise_are_listed_as_they_are() {
+fn names_that_yaml_reads_otherwise_are_listed_as_they_are() {
     for (name, entry) in [
         ("system:node", "- system%3Anode.yaml"),
         ("x #y", "- 'x #y.yaml'"),

@@ -42,7 +42,7 @@ fn rows() -> Vec<Row> {
 }
 
 #[test]
-fn a4_1_every_refusal_of_a_folder_has_its_case_and_an_accepted_twin() {
+fn every_refusal_of_a_folder_has_its_case_and_an_accepted_twin() {
     let mut codes = BTreeSet::new();
     let mut issues = BTreeSet::new();
     let mut reasons = BTreeSet::new();
@@ -205,7 +205,7 @@ const DECLARATIONS: [Declaration; 12] = [
 ];
 
 #[test]
-fn pl_13_pl_14_every_fault_of_a_declaration_has_its_case_and_an_accepted_twin() {
+fn every_fault_of_a_declaration_has_its_case_and_an_accepted_twin() {
     let read = |case: &Declaration, template: &'static str| {
         let secrets = Sensitivity::default();
         match case.key {
@@ -237,7 +237,7 @@ fn pl_13_pl_14_every_fault_of_a_declaration_has_its_case_and_an_accepted_twin() 
 
 /// A file that is larger than what is read cannot be made in memory, so the reader says it.
 #[test]
-fn a4_1_a_file_that_is_too_large_is_refused_by_its_name() {
+fn a_file_that_is_too_large_is_refused_by_its_name() {
     struct Large<'a>(&'a model::FilesInMemory);
     impl model::Contents for Large<'_> {
         fn read(&self, id: &model::ContentId) -> Result<model::Content, model::ReadError> {
@@ -268,7 +268,7 @@ fn a4_1_a_file_that_is_too_large_is_refused_by_its_name() {
 
 /// A folder beyond what is read, made of one content that is no text, so that nothing has to be parsed.
 #[test]
-fn a4_1_a_folder_that_is_too_large_is_refused_by_its_largest_file() {
+fn a_folder_that_is_too_large_is_refused_by_its_largest_file() {
     for (count, accepted) in [(17, false), (15, true)] {
         let mut bed = support::Bed::new();
         let first = support::path_of("apps/f0.yaml");

@@ -36,7 +36,7 @@ fn config_map(name: &str, value: &str) -> String {
 const LOGIN: &str = "apps/demo/secrets/login.sops.yaml";
 
 #[test]
-fn b078_a_template_that_bundles_secrets_is_refused_with_its_text() {
+fn a_template_that_bundles_secrets_is_refused_with_its_text() {
     let secrets = Sensitivity::default();
     for template in [
         "secrets.sops.yaml",
@@ -54,7 +54,7 @@ fn b078_a_template_that_bundles_secrets_is_refused_with_its_text() {
 }
 
 #[test]
-fn b078_each_secret_has_a_file_of_its_own() {
+fn each_secret_has_a_file_of_its_own() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     let intents = [
@@ -70,7 +70,7 @@ fn b078_each_secret_has_a_file_of_its_own() {
 }
 
 #[test]
-fn b078_a_file_that_mixes_encrypted_and_plain_documents_is_left_as_it_is() {
+fn a_file_that_mixes_encrypted_and_plain_documents_is_left_as_it_is() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     bed.mirror(&login());
@@ -100,7 +100,7 @@ fn b078_a_file_that_mixes_encrypted_and_plain_documents_is_left_as_it_is() {
 }
 
 #[test]
-fn b078_encrypted_documents_of_one_file_go_together_or_not_at_all() {
+fn encrypted_documents_of_one_file_go_together_or_not_at_all() {
     let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
     bed.mirror(&login());
     let one = bed.text(LOGIN);
@@ -121,7 +121,7 @@ fn b078_encrypted_documents_of_one_file_go_together_or_not_at_all() {
 }
 
 #[test]
-fn b081_what_did_not_change_is_not_encrypted_again() {
+fn what_did_not_change_is_not_encrypted_again() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     let lives: Vec<String> = (0..30)
@@ -146,7 +146,7 @@ fn b081_what_did_not_change_is_not_encrypted_again() {
 }
 
 #[test]
-fn b081_one_value_that_changes_leaves_the_others_and_the_data_key() {
+fn one_value_that_changes_leaves_the_others_and_the_data_key() {
     let key = NewIdentity::generate();
     let names = ["a", "b", "c", "d", "e"];
     let live = |c: &str| {
@@ -177,7 +177,7 @@ fn b081_one_value_that_changes_leaves_the_others_and_the_data_key() {
 }
 
 #[test]
-fn b083_an_entry_of_keys_may_hold_several_with_comments_and_any_line_end() {
+fn an_entry_of_keys_may_hold_several_with_comments_and_any_line_end() {
     let [first, second] = [(); 2].map(|()| NewIdentity::generate());
     let entry = |key: &NewIdentity| key.entry().expose().to_string();
     let text = format!(
@@ -205,7 +205,7 @@ fn b083_an_entry_of_keys_may_hold_several_with_comments_and_any_line_end() {
 }
 
 #[test]
-fn b085_the_first_rule_that_matches_says_for_whom_and_a_conflict_is_refused_by_name() {
+fn the_first_rule_that_matches_says_for_whom_and_a_conflict_is_refused_by_name() {
     let [team, everybody, target] = [(); 3].map(|()| NewIdentity::generate());
     let rules = |first: &str, second: &str| {
         format!(
@@ -233,7 +233,7 @@ fn b085_the_first_rule_that_matches_says_for_whom_and_a_conflict_is_refused_by_n
 }
 
 #[test]
-fn b086_conflict_markers_refuse_the_folder_and_leave_the_file() {
+fn conflict_markers_refuse_the_folder_and_leave_the_file() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     bed.mirror(&login());
@@ -258,7 +258,7 @@ fn b086_conflict_markers_refuse_the_folder_and_leave_the_file() {
 }
 
 #[test]
-fn b086_values_of_two_versions_are_refused_until_a_person_decides() {
+fn values_of_two_versions_are_refused_until_a_person_decides() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     bed.mirror(&login());
@@ -304,7 +304,7 @@ fn b086_values_of_two_versions_are_refused_until_a_person_decides() {
 }
 
 #[test]
-fn b087_without_a_key_nothing_is_plain_nothing_goes_and_the_rest_is_written() {
+fn without_a_key_nothing_is_plain_nothing_goes_and_the_rest_is_written() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     bed.mirror(&login());
@@ -352,7 +352,7 @@ fn tenant_secret(version: &str, password: &str) -> String {
 const LISTED: [&str; 1] = ["core.cozystack.io/tenantsecrets"];
 
 #[test]
-fn b089_a_listed_kind_is_encrypted_in_every_version() {
+fn a_listed_kind_is_encrypted_in_every_version() {
     let key = NewIdentity::generate();
     for version in ["v1alpha1", "v1"] {
         let mut bed = Bed::with_sensitive(&LISTED).encrypted_for(&key);
@@ -372,7 +372,7 @@ fn b089_a_listed_kind_is_encrypted_in_every_version() {
 }
 
 #[test]
-fn b089_a_kind_that_is_no_longer_listed_is_not_decrypted() {
+fn a_kind_that_is_no_longer_listed_is_not_decrypted() {
     let key = NewIdentity::generate();
     let mut listed = Bed::with_sensitive(&LISTED).encrypted_for(&key);
     listed.mirror(&tenant_secret("v1", PLAIN[1]));
@@ -399,7 +399,7 @@ fn login_with(metadata: &str, values: &str) -> String {
 }
 
 #[test]
-fn d22_what_other_tools_last_applied_is_not_written() {
+fn what_other_tools_last_applied_is_not_written() {
     for name in [
         "kapp.k14s.io/original",
         "kapp.k14s.io/original-diff",
@@ -414,7 +414,7 @@ fn d22_what_other_tools_last_applied_is_not_written() {
 }
 
 #[test]
-fn d22_a_encrypted_file_that_goes_is_not_shown() {
+fn a_encrypted_file_that_goes_is_not_shown() {
     let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
     bed.mirror(&login());
     let id = id("", "secrets", "login");
@@ -444,7 +444,7 @@ fn value_of(text: &str) -> Value {
 }
 
 #[test]
-fn d56_a_token_of_a_secret_is_not_written_over_and_no_value_is_told() {
+fn a_token_of_a_secret_is_not_written_over_and_no_value_is_told() {
     let template = login_with(
         "  labels: {env: '${ENV}'}\n",
         "stringData: {p: '${HIDDEN}'}",
@@ -481,7 +481,7 @@ fn d56_a_token_of_a_secret_is_not_written_over_and_no_value_is_told() {
 }
 
 #[test]
-fn b084_without_a_private_key_a_file_keeps_its_form_and_its_metadata() {
+fn without_a_private_key_a_file_keeps_its_form_and_its_metadata() {
     let key = NewIdentity::generate();
     let mut bed = without_private_key(Bed::new().encrypted_for(&key));
     bed.mirror(&login_with("", "stringData: {p: a}"));
@@ -501,7 +501,7 @@ fn b084_without_a_private_key_a_file_keeps_its_form_and_its_metadata() {
 }
 
 #[test]
-fn b084_without_a_private_key_no_ciphertext_is_taken_for_a_value() {
+fn without_a_private_key_no_ciphertext_is_taken_for_a_value() {
     let key = NewIdentity::generate();
     let mut bed = without_private_key(Bed::new().encrypted_for(&key));
     let label = "  labels: {data: x}\n";
@@ -517,7 +517,7 @@ fn b084_without_a_private_key_no_ciphertext_is_taken_for_a_value() {
 }
 
 #[test]
-fn se_7_a_replaced_secret_keeps_its_metadata_but_not_the_copy_of_its_values() {
+fn a_replaced_secret_keeps_its_metadata_but_not_the_copy_of_its_values() {
     let key = NewIdentity::generate();
     let copy = "  annotations: {kubectl.kubernetes.io/last-applied-configuration: hunter2}\n";
     let plain = login_with(&format!("{OWN_METADATA}{copy}"), "data: {p: YQ==}");
@@ -529,7 +529,7 @@ fn se_7_a_replaced_secret_keeps_its_metadata_but_not_the_copy_of_its_values() {
 }
 
 #[test]
-fn d58_a_encrypted_document_keeps_its_version() {
+fn a_encrypted_document_keeps_its_version() {
     let mut bed = Bed::with_sensitive(&LISTED).encrypted_for(&NewIdentity::generate());
     bed.mirror(&tenant_secret("v1alpha1", PLAIN[1]));
     for mut bed in [bed.clone(), without_private_key(bed)] {
@@ -540,7 +540,7 @@ fn d58_a_encrypted_document_keeps_its_version() {
 }
 
 #[test]
-fn d54_a_encrypted_document_loses_its_namespace_only_with_another_change() {
+fn a_encrypted_document_loses_its_namespace_only_with_another_change() {
     let root = "namespace: demo\nresources:\n- demo/secrets/login.sops.yaml\n";
     let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
     bed.mirror(&login());
@@ -556,7 +556,7 @@ fn d54_a_encrypted_document_loses_its_namespace_only_with_another_change() {
 }
 
 #[test]
-fn se_7_a_plain_secret_that_stands_alone_at_its_own_place_is_encrypted_there() {
+fn a_plain_secret_that_stands_alone_at_its_own_place_is_encrypted_there() {
     const PLACE: &str = "apps/demo/login.yaml";
     let beside = format!("{}---\n{}", login(), config_map("conf", "one"));
     let mut bed = Bed::new()
@@ -577,7 +577,7 @@ fn se_7_a_plain_secret_that_stands_alone_at_its_own_place_is_encrypted_there() {
 }
 
 #[test]
-fn d22b_a_rule_that_leaves_a_value_in_clear_is_refused_although_nothing_changed() {
+fn a_rule_that_leaves_a_value_in_clear_is_refused_although_nothing_changed() {
     let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
     bed.encryption.as_mut().unwrap().fingerprint_key = None;
     let live = secret("login", &[("password", PLAIN[1])]);
@@ -594,7 +594,7 @@ fn d22b_a_rule_that_leaves_a_value_in_clear_is_refused_although_nothing_changed(
 }
 
 #[test]
-fn b056_what_controllers_copy_into_annotations_is_not_written() {
+fn what_controllers_copy_into_annotations_is_not_written() {
     let copies = format!(
         "metadata:\n  annotations:\n    kopf.zalando.org/last-handled-configuration: {0}\n    openshift.io/token-secret.value: {0}\n",
         PLAIN[0]

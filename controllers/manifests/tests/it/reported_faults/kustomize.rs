@@ -71,14 +71,14 @@ fn issue(bed: &mut Bed) -> Refusal {
 }
 
 #[test]
-fn b040_an_edit_through_a_build_leaves_the_indentation_of_every_list_alone() {
+fn an_edit_through_a_build_leaves_the_indentation_of_every_list_alone() {
     let mut bed = built("");
     let fast = live().replace("- --fast\n", "- --fast\n            - --safe\n");
     assert_eq!(bed.mirror(&fast), ["+            - --safe"]);
 }
 
 #[test]
-fn b045_a_tag_that_looks_like_a_number_keeps_its_quotes_in_an_entry() {
+fn a_tag_that_looks_like_a_number_keeps_its_quotes_in_an_entry() {
     let mut bed = built("images:\n- name: reg.test/web\n  newTag: \"1.10\"\n");
     for tag in ["1.20", "007", "1e3", "0x1F"] {
         let lines = bed.mirror(&live().replace("1.10", tag));
@@ -91,7 +91,7 @@ fn b045_a_tag_that_looks_like_a_number_keeps_its_quotes_in_an_entry() {
 }
 
 #[test]
-fn b048_a_file_mode_of_a_build_is_compared_by_its_value() {
+fn a_file_mode_of_a_build_is_compared_by_its_value() {
     let volume = |mode: &str| {
         format!(
             "      volumes:\n      - name: v\n        secret: {{secretName: s, defaultMode: {mode}}}\n"
@@ -106,7 +106,7 @@ fn b048_a_file_mode_of_a_build_is_compared_by_its_value() {
 }
 
 #[test]
-fn b049_an_edit_through_a_build_leaves_the_other_places_of_an_anchor() {
+fn an_edit_through_a_build_leaves_the_other_places_of_an_anchor() {
     let mut bed = built("");
     let text = WEB
         .replace("matchLabels: {app: web}", "matchLabels: &l {app: web}")
@@ -124,7 +124,7 @@ fn b049_an_edit_through_a_build_leaves_the_other_places_of_an_anchor() {
 }
 
 #[test]
-fn b051_a_key_that_stands_twice_in_a_build_is_refused_where_it_stands() {
+fn a_key_that_stands_twice_in_a_build_is_refused_where_it_stands() {
     let mut bed = built("");
     let text = WEB.replace("  replicas: 1\n", "  replicas: 1\n  replicas: 2\n");
     bed.put("apps/web.yaml", &text);
@@ -137,7 +137,7 @@ fn b051_a_key_that_stands_twice_in_a_build_is_refused_where_it_stands() {
 }
 
 #[test]
-fn b052_a_list_of_objects_is_read_in_the_folder_and_in_a_base() {
+fn a_list_of_objects_is_read_in_the_folder_and_in_a_base() {
     let list = format!(
         "apiVersion: v1\nkind: List\nitems:\n- {}",
         bare("a").replace('\n', "\n  ")
@@ -155,7 +155,7 @@ fn b052_a_list_of_objects_is_read_in_the_folder_and_in_a_base() {
 }
 
 #[test]
-fn b053_a_new_entry_is_one_line_and_the_groups_of_a_list_stay() {
+fn a_new_entry_is_one_line_and_the_groups_of_a_list_stay() {
     let root = "\
 # The shop.
 namespace: demo
@@ -186,7 +186,7 @@ images: []
 }
 
 #[test]
-fn b059_replicas_that_an_autoscaler_sets_leave_the_entry_of_a_kustomization_alone() {
+fn replicas_that_an_autoscaler_sets_leave_the_entry_of_a_kustomization_alone() {
     let mut bed = built("replicas:\n- name: web\n  count: 2\n");
     let scaled = |manager: &str, replicas: u32| {
         let fields = format!(
@@ -206,7 +206,7 @@ fn b059_replicas_that_an_autoscaler_sets_leave_the_entry_of_a_kustomization_alon
 }
 
 #[test]
-fn b060_what_a_build_and_the_defaults_imply_makes_no_commit() {
+fn what_a_build_and_the_defaults_imply_makes_no_commit() {
     let mut bed = built(
         "patches:\n- path: patch.yaml\nimages:\n- name: reg.test/web\n  digest: sha256:1111111111111111111111111111111111111111111111111111111111111111\n",
     );
@@ -256,7 +256,7 @@ status: {replicas: 1}
 }
 
 #[test]
-fn b062_a_file_that_a_template_puts_below_a_root_is_listed_with_it() {
+fn a_file_that_a_template_puts_below_a_root_is_listed_with_it() {
     let mut bed = built("");
     templates(&mut bed, "extra/{name}{sensitiveSuffix}");
     let lines = bed.mirror(&config_map("conf", "x"));
@@ -268,7 +268,7 @@ fn b062_a_file_that_a_template_puts_below_a_root_is_listed_with_it() {
 }
 
 #[test]
-fn b063_what_a_kustomization_adds_is_never_written_into_a_document() {
+fn what_a_kustomization_adds_is_never_written_into_a_document() {
     for labels in [
         "commonLabels: {team: red}\ncommonAnnotations: {note: x}\n",
         "labels:\n- pairs: {team: red}\n  includeSelectors: true\ncommonAnnotations: {note: x}\n",
@@ -296,7 +296,7 @@ fn b063_what_a_kustomization_adds_is_never_written_into_a_document() {
 }
 
 #[test]
-fn b065_an_edit_of_an_image_changes_the_keys_that_its_entry_has() {
+fn an_edit_of_an_image_changes_the_keys_that_its_entry_has() {
     let digest = |digit: char| format!("sha256:{}", digit.to_string().repeat(64));
     let entry = |keys: &str| built(&format!("images:\n- name: reg.test/web\n{keys}"));
     let image = |image: &str| live().replace("reg.test/web:1.10", image);
@@ -334,7 +334,7 @@ fn b065_an_edit_of_an_image_changes_the_keys_that_its_entry_has() {
 }
 
 #[test]
-fn b066_a_folder_that_kustomize_cannot_build_is_refused_with_the_place() {
+fn a_folder_that_kustomize_cannot_build_is_refused_with_the_place() {
     let mut missing = built("- gone.yaml\n");
     let refusal = missing.refused(&live());
     assert_eq!(refusal.scope, model::RefusalScope::Folder);
@@ -359,7 +359,7 @@ fn b066_a_folder_that_kustomize_cannot_build_is_refused_with_the_place() {
 }
 
 #[test]
-fn b067_all_three_names_are_roots_and_two_at_once_are_refused() {
+fn all_three_names_are_roots_and_two_at_once_are_refused() {
     let names = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
     for name in names {
         let path = format!("apps/{name}");
@@ -383,7 +383,7 @@ fn b067_all_three_names_are_roots_and_two_at_once_are_refused() {
 }
 
 #[test]
-fn b068_what_patches_and_generators_read_is_no_stray_file() {
+fn what_patches_and_generators_read_is_no_stray_file() {
     let mut bed = built(
         "patches:\n- path: patch.yaml\n  target: {kind: Deployment}\ngeneratorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: conf\n  envs: [conf.env]\n  files: [values.yaml, logo.png]\n",
     );
@@ -407,7 +407,7 @@ fn b068_what_patches_and_generators_read_is_no_stray_file() {
 }
 
 #[test]
-fn b069_an_edit_lands_in_the_overlay_or_is_refused_and_the_base_never_changes() {
+fn an_edit_lands_in_the_overlay_or_is_refused_and_the_base_never_changes() {
     let mut bed = Bed::new()
         .with("base/kustomization.yaml", "resources: [web.yaml]\n")
         .with("base/web.yaml", WEB)
@@ -439,7 +439,7 @@ fn b069_an_edit_lands_in_the_overlay_or_is_refused_and_the_base_never_changes() 
 }
 
 #[test]
-fn b070_a_root_that_names_another_namespace_gets_no_object_and_a_nested_one_its_own() {
+fn a_root_that_names_another_namespace_gets_no_object_and_a_nested_one_its_own() {
     let mut bed = Bed::new().with(ROOT, "namespace: shop\nresources: []\n");
     for written in [None, Some(true), Some(false)] {
         bed.policy.serialize_namespace = written;
@@ -474,7 +474,7 @@ fn b070_a_root_that_names_another_namespace_gets_no_object_and_a_nested_one_its_
 }
 
 #[test]
-fn b074_an_object_is_followed_to_the_list_that_it_was_moved_to() {
+fn an_object_is_followed_to_the_list_that_it_was_moved_to() {
     let mut bed = built("- a.yaml\n").with("apps/a.yaml", &bare("a"));
     let outcome = bed.plan(&[bed.upsert(&config_map("a", "z"))], Mode::Apply);
     bed.remove("apps/a.yaml");
@@ -495,7 +495,7 @@ fn b074_an_object_is_followed_to_the_list_that_it_was_moved_to() {
 }
 
 #[test]
-fn b077_two_namespaces_never_share_a_document_of_a_build_without_one() {
+fn two_namespaces_never_share_a_document_of_a_build_without_one() {
     let mut bed = Bed::new().with(ROOT, "resources: []\n");
     bed.policy.serialize_namespace = Some(false);
     let shop = config_map("conf", "x").replace("demo", "shop");

@@ -43,7 +43,7 @@ status: {{loadBalancer: {{}}}}
 }
 
 #[test]
-fn b055_addresses_that_the_server_gave_stay_out_and_a_headless_service_stays_headless() {
+fn addresses_that_the_server_gave_stay_out_and_a_headless_service_stays_headless() {
     let given = "{type: ClusterIP, clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7], ports: [{port: 80, protocol: TCP, targetPort: 80}], selector: {app: web}}";
     let text = new_document(&service(
         given,
@@ -72,7 +72,7 @@ fn b055_addresses_that_the_server_gave_stay_out_and_a_headless_service_stays_hea
 }
 
 #[test]
-fn b055_a_node_port_stays_where_a_person_chose_it() {
+fn a_node_port_stays_where_a_person_chose_it() {
     let spec = "{type: NodePort, clusterIP: 10.96.0.8, clusterIPs: [10.96.0.8], ports: [{name: a, port: 80, protocol: TCP, nodePort: 30080}, {name: b, port: 81, protocol: TCP, nodePort: 31777}]}";
     let applied = r#"{"f:ports": {"k:{\"port\":80,\"protocol\":\"TCP\"}": {"f:nodePort": {}}, "k:{\"port\":81,\"protocol\":\"TCP\"}": {"f:port": {}}}}"#;
     let text = new_document(&service(spec, applied));
@@ -81,7 +81,7 @@ fn b055_a_node_port_stays_where_a_person_chose_it() {
 }
 
 #[test]
-fn b055_a_volume_name_that_the_cluster_bound_and_a_generated_selector_stay_out() {
+fn a_volume_name_that_the_cluster_bound_and_a_generated_selector_stay_out() {
     let claim = "\
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -148,7 +148,7 @@ spec:
 }
 
 #[test]
-fn b055_an_empty_creation_time_in_a_template_is_neither_added_nor_taken_away() {
+fn an_empty_creation_time_in_a_template_is_neither_added_nor_taken_away() {
     let live = "\
 apiVersion: apps/v1
 kind: Deployment
@@ -173,7 +173,7 @@ spec:
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 #[test]
-fn b056_what_was_last_applied_never_reaches_git() {
+fn what_was_last_applied_never_reaches_git() {
     let live = |value: &str| {
         format!(
             "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: conf\n  namespace: demo\n  annotations:\n    {LAST_APPLIED}: '{{\"data\":{{\"p\":\"ZEBRA-77\"}}}}'\ndata:\n  a: '{value}'\n"
@@ -192,7 +192,7 @@ fn b056_what_was_last_applied_never_reaches_git() {
 }
 
 #[test]
-fn b056_what_was_last_applied_to_a_secret_is_in_no_text_at_all() {
+fn what_was_last_applied_to_a_secret_is_in_no_text_at_all() {
     let key = sops::NewIdentity::generate();
     let live = format!(
         "apiVersion: v1\nkind: Secret\nmetadata:\n  name: s\n  namespace: demo\n  annotations:\n    {LAST_APPLIED}: '{{\"data\":{{\"p\":\"WkVCUkEtNzc=\"}},\"stringData\":{{\"p\":\"ZEBRA-77\"}}}}'\ndata:\n  p: WkVCUkEtNzc=\n"
@@ -213,7 +213,7 @@ fn b056_what_was_last_applied_to_a_secret_is_in_no_text_at_all() {
 }
 
 #[test]
-fn b057_the_stamps_of_tools_are_neither_written_nor_taken_out_of_a_document() {
+fn the_stamps_of_tools_are_neither_written_nor_taken_out_of_a_document() {
     let live = "\
 apiVersion: apps/v1
 kind: Deployment
@@ -248,7 +248,7 @@ spec:
 }
 
 #[test]
-fn b057_a_restart_is_written_as_what_a_person_asked_of_the_template() {
+fn a_restart_is_written_as_what_a_person_asked_of_the_template() {
     let live = |annotations: &str| {
         format!(
             "apiVersion: apps/v1
@@ -284,7 +284,7 @@ spec:
 }
 
 #[test]
-fn b059_replicas_that_an_autoscaler_sets_make_no_commit() {
+fn replicas_that_an_autoscaler_sets_make_no_commit() {
     let text = "apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web, namespace: demo}
@@ -319,7 +319,7 @@ spec:
 }
 
 #[test]
-fn b059_records_of_leader_elections_are_left_out() {
+fn records_of_leader_elections_are_left_out() {
     let bed = Bed::new();
     let leader = "{apiVersion: v1, kind: ConfigMap, metadata: {name: lock, namespace: demo, annotations: {control-plane.alpha.kubernetes.io/leader: '{}'}}}";
     assert!(matches!(
@@ -329,7 +329,7 @@ fn b059_records_of_leader_elections_are_left_out() {
 }
 
 #[test]
-fn b060_what_git_already_implies_makes_no_commit() {
+fn what_git_already_implies_makes_no_commit() {
     let file = "\
 apiVersion: apps/v1
 kind: Deployment
@@ -393,7 +393,7 @@ status: {replicas: 1}
 }
 
 #[test]
-fn b061_what_belongs_to_another_object_is_left_out_with_its_owner() {
+fn what_belongs_to_another_object_is_left_out_with_its_owner() {
     let bed = Bed::new();
     for (kind, api_version, owner) in [
         ("ReplicaSet", "apps/v1", "Deployment"),
@@ -415,7 +415,7 @@ fn b061_what_belongs_to_another_object_is_left_out_with_its_owner() {
 }
 
 #[test]
-fn b061_documents_of_derived_objects_stay_and_the_root_ca_goes() {
+fn documents_of_derived_objects_stay_and_the_root_ca_goes() {
     let document = |name: &str| {
         format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n  namespace: demo\n")
     };
@@ -455,7 +455,7 @@ fn claim(metadata: &str, spec: &str) -> String {
 }
 
 #[test]
-fn d20_a_finalizer_of_the_cluster_is_not_added_to_those_of_a_person() {
+fn a_finalizer_of_the_cluster_is_not_added_to_those_of_a_person() {
     let with = |names: &str| claim(&format!("  finalizers: [{names}]\n"), "");
     let both = with("a.b/c, kubernetes.io/pvc-protection");
     assert_eq!(Bed::new().with("apps/x.yaml", &both).mirror(&both), [""; 0]);
@@ -468,7 +468,7 @@ fn d20_a_finalizer_of_the_cluster_is_not_added_to_those_of_a_person() {
 }
 
 #[test]
-fn d27_a_storage_class_that_nobody_chose_is_not_added() {
+fn a_storage_class_that_nobody_chose_is_not_added() {
     let owns = |field: &str| {
         format!(
             "  managedFields: [{{manager: m, fieldsV1: {{'f:spec': {{'f:{field}': {{}}}}}}}}]\n"
@@ -486,7 +486,7 @@ fn d27_a_storage_class_that_nobody_chose_is_not_added() {
 }
 
 #[test]
-fn d27_a_service_account_stays_under_its_older_name() {
+fn a_service_account_stays_under_its_older_name() {
     let held = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d, namespace: demo}\nspec:\n  template:\n    spec:\n      serviceAccount: one\n";
     let live = format!("{held}      serviceAccountName: one\n");
     let mut bed = Bed::new().with("apps/x.yaml", held);

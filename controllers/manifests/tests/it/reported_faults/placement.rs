@@ -18,7 +18,7 @@ fn cluster_role(name: &str) -> String {
 }
 
 #[test]
-fn b068_files_that_are_no_manifests_are_left_alone() {
+fn files_that_are_no_manifests_are_left_alone() {
     let strays = [
         ("apps/README.md", "# Apps\n"),
         ("apps/LICENSE", "Do what you like.\n"),
@@ -42,7 +42,7 @@ fn b068_files_that_are_no_manifests_are_left_alone() {
 }
 
 #[test]
-fn b068_yaml_that_is_no_manifest_is_refused_with_the_line_that_hides_it() {
+fn yaml_that_is_no_manifest_is_refused_with_the_line_that_hides_it() {
     let values = "replicas: 2\n";
     let mut bed = Bed::new().with("apps/charts/values.yaml", values);
     let outcome = bed.plan(&[], Mode::Inspect);
@@ -67,7 +67,7 @@ fn b068_yaml_that_is_no_manifest_is_refused_with_the_line_that_hides_it() {
 }
 
 #[test]
-fn b072_every_checkout_can_hold_the_names_of_new_files() {
+fn every_checkout_can_hold_the_names_of_new_files() {
     let names = [
         "system:demo:reader",
         "kubeadm:get-nodes",
@@ -115,7 +115,7 @@ fn id_of_role(name: &str) -> model::ResourceId {
 }
 
 #[test]
-fn b072_a_dot_at_the_end_of_a_folder_is_escaped_and_existing_files_keep_their_names() {
+fn a_dot_at_the_end_of_a_folder_is_escaped_and_existing_files_keep_their_names() {
     let label = "{label:team}/{name}.yaml";
     let mut bed = Bed::new().placed([("v1/configmaps", label)]);
     let live =
@@ -131,7 +131,7 @@ fn b072_a_dot_at_the_end_of_a_folder_is_escaped_and_existing_files_keep_their_na
 }
 
 #[test]
-fn b074_an_object_is_followed_to_the_file_that_it_was_moved_to() {
+fn an_object_is_followed_to_the_file_that_it_was_moved_to() {
     let text = config_map("a", "demo", "one");
     let mut bed = Bed::new().with("apps/a.yaml", &text);
     bed.mirror(&config_map("a", "demo", "two"));
@@ -159,7 +159,7 @@ fn b074_an_object_is_followed_to_the_file_that_it_was_moved_to() {
 }
 
 #[test]
-fn b074_a_decided_removal_follows_its_document_and_takes_no_other() {
+fn a_decided_removal_follows_its_document_and_takes_no_other() {
     let text = config_map("a", "demo", "one");
     let mut bed = Bed::new().with("apps/a.yaml", &text);
     let removal = Intent::Remove {
@@ -176,7 +176,7 @@ fn b074_a_decided_removal_follows_its_document_and_takes_no_other() {
 }
 
 #[test]
-fn b074_our_own_change_of_a_home_is_one_step() {
+fn our_own_change_of_a_home_is_one_step() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: s\n  namespace: demo\ndata:\n  p: cGxhaW4=\n";
     let key = sops::NewIdentity::generate();
     let mut bed = Bed::new()
@@ -196,7 +196,7 @@ fn b074_our_own_change_of_a_home_is_one_step() {
 }
 
 #[test]
-fn b076_no_path_has_an_empty_part() {
+fn no_path_has_an_empty_part() {
     let templates = [
         (
             "v1/configmaps",
@@ -232,7 +232,7 @@ fn b076_no_path_has_an_empty_part() {
 }
 
 #[test]
-fn b076_an_escape_is_refused_before_anything_is_written() {
+fn an_escape_is_refused_before_anything_is_written() {
     for template in [
         "../{name}.yaml",
         "/{name}.yaml",
@@ -268,7 +268,7 @@ fn b076_an_escape_is_refused_before_anything_is_written() {
 }
 
 #[test]
-fn b077_two_namespaces_never_share_a_document_without_one() {
+fn two_namespaces_never_share_a_document_without_one() {
     let mut bed = Bed::new();
     bed.policy.serialize_namespace = Some(false);
     let intents = [
@@ -302,7 +302,7 @@ fn b077_two_namespaces_never_share_a_document_without_one() {
 }
 
 #[test]
-fn dl_5_a_file_whose_documents_are_all_replaced_keeps_its_header() {
+fn a_file_whose_documents_are_all_replaced_keeps_its_header() {
     let named = |name| {
         format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n  namespace: demo\n")
     };

@@ -32,7 +32,7 @@ spec:
 ";
 
 #[test]
-fn b040_an_edit_leaves_the_indentation_of_every_list_alone() {
+fn an_edit_leaves_the_indentation_of_every_list_alone() {
     let mut bed = Bed::new().with("apps/shop.yaml", SHOP);
     assert_eq!(bed.mirror(SHOP), Vec::<String>::new());
     let live = SHOP.replace("shop:1.4.0", "shop:1.4.1");
@@ -46,7 +46,7 @@ fn b040_an_edit_leaves_the_indentation_of_every_list_alone() {
 }
 
 #[test]
-fn b040_a_new_item_follows_its_neighbours() {
+fn a_new_item_follows_its_neighbours() {
     let mut bed = Bed::new().with("apps/shop.yaml", SHOP);
     let live = SHOP
         .replace("/etc/shop\n", "/etc/shop\n            - --verbose\n")
@@ -96,7 +96,7 @@ data:
 }
 
 #[test]
-fn b042_a_block_that_did_not_change_keeps_its_bytes() {
+fn a_block_that_did_not_change_keeps_its_bytes() {
     let text = script();
     let mut bed = Bed::new().with("apps/script.yaml", &text);
     assert_eq!(
@@ -113,7 +113,7 @@ fn b042_a_block_that_did_not_change_keeps_its_bytes() {
 }
 
 #[test]
-fn b042_a_block_that_changes_stays_a_block_of_its_style() {
+fn a_block_that_changes_stays_a_block_of_its_style() {
     let text = script();
     let mut bed = Bed::new().with("apps/script.yaml", &text);
     assert_eq!(
@@ -149,7 +149,7 @@ fn config_map(name: &str, data: &[(&str, &str)]) -> String {
 const CONF: &str = "apps/demo/configmaps/conf.yaml";
 
 #[test]
-fn b043_blanks_at_the_end_of_a_line_and_tabs_stand_in_a_block() {
+fn blanks_at_the_end_of_a_line_and_tabs_stand_in_a_block() {
     let ini = "[main]\nkey = value \n\tindented = yes\nlast = 1\n";
     let mut bed = Bed::new();
     bed.mirror(&config_map("conf", &[("app.ini", ini)]));
@@ -168,7 +168,7 @@ fn b043_blanks_at_the_end_of_a_line_and_tabs_stand_in_a_block() {
 }
 
 #[test]
-fn b043_what_no_block_can_hold_is_quoted_and_nothing_beside_it_changes() {
+fn what_no_block_can_hold_is_quoted_and_nothing_beside_it_changes() {
     let plain = "one\ntwo \n";
     let mut bed = Bed::new();
     bed.mirror(&config_map(
@@ -232,7 +232,7 @@ fn live_with(entries: &[(String, &str)]) -> String {
 }
 
 #[test]
-fn b045_digits_keep_their_quotes() {
+fn digits_keep_their_quotes() {
     let wanted = entries(&NUMBER_LIKE);
     let mut bed = Bed::new();
     bed.mirror(&live_with(&wanted));
@@ -252,7 +252,7 @@ fn b045_digits_keep_their_quotes() {
 }
 
 #[test]
-fn b045_an_edit_keeps_the_quotes_that_stand_there() {
+fn an_edit_keeps_the_quotes_that_stand_there() {
     let before = "apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -278,7 +278,7 @@ data:
 }
 
 #[test]
-fn b046_words_that_a_reader_takes_for_a_boolean_or_nothing_are_quoted_keys_too() {
+fn words_that_a_reader_takes_for_a_boolean_or_nothing_are_quoted_keys_too() {
     let wanted = entries(&WORD_LIKE);
     let mut bed = Bed::new();
     bed.mirror(&live_with(&wanted));
@@ -324,7 +324,7 @@ spec:
 ";
 
 #[test]
-fn b047_whole_numbers_keep_all_their_digits() {
+fn whole_numbers_keep_all_their_digits() {
     // JSON as the API server sends it: a float that is whole has no point.
     let live = "{apiVersion: example.org/v1, kind: Widget, metadata: {name: big, namespace: demo}, spec: {id: 9007199254740993, bytes: 1000000000, ratio: 1, size: 1000, colour: red}}";
     let mut bed = Bed::new().with("apps/big.yaml", WIDGET);
@@ -346,7 +346,7 @@ fn b047_whole_numbers_keep_all_their_digits() {
 }
 
 #[test]
-fn b048_a_file_mode_is_compared_by_its_value() {
+fn a_file_mode_is_compared_by_its_value() {
     let file = "\
 apiVersion: apps/v1
 kind: Deployment
@@ -417,7 +417,7 @@ spec:
 ";
 
 #[test]
-fn b049_an_edit_at_one_place_of_an_anchor_leaves_the_others() {
+fn an_edit_at_one_place_of_an_anchor_leaves_the_others() {
     let wanted = |text: &str| manifests::yaml::values(text).unwrap().remove(0);
     let live = serde_json::to_string(&wanted(ANCHORED)).unwrap();
     let mut bed = Bed::new().with("apps/w.yaml", ANCHORED);
@@ -470,7 +470,7 @@ fn b049_an_edit_at_one_place_of_an_anchor_leaves_the_others() {
 }
 
 #[test]
-fn b051_a_key_that_stands_twice_is_named_with_both_its_lines() {
+fn a_key_that_stands_twice_is_named_with_both_its_lines() {
     let twice = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: dup\n  namespace: demo\ndata:\n  colour: \"1\"\n  other: x\n  colour: \"2\"\n";
     let fine = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: fine\n  namespace: demo\ndata:\n  a: \"1\"\n";
     let mut bed = Bed::new()
@@ -500,7 +500,7 @@ fn b051_a_key_that_stands_twice_is_named_with_both_its_lines() {
 }
 
 #[test]
-fn b052_an_item_of_an_exported_list_is_edited_in_place() {
+fn an_item_of_an_exported_list_is_edited_in_place() {
     let list = "\
 apiVersion: v1
 items:

@@ -124,7 +124,7 @@ fn public_keys_and_the_keys_of_the_secret_are_put_together() {
 }
 
 #[test]
-fn b083_every_agekey_entry_counts_whatever_its_name_with_comments_and_crlf() {
+fn every_agekey_entry_counts_whatever_its_name_with_comments_and_crlf() {
     let asked = with_secret(json!({"extractFromSecret": true}));
     let keys: Vec<_> = (0..4).map(|_| NewIdentity::generate()).collect();
     let two =

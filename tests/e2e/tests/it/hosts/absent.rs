@@ -15,15 +15,15 @@ fn case_12_13_14_what_is_absent_is_begun_where_it_belongs_or_said_to_be_missing(
             case_12_an_empty_repository_gets_its_first_commit,
             case_13_a_detached_head,
             case_13_a_head_without_a_branch_and_a_named_parent,
-            b012_a_head_without_a_branch,
-            b012_a_repository_with_a_tag_alone,
+            a_head_without_a_branch,
+            a_repository_with_a_tag_alone,
             case_14_a_deleted_branch_with_a_named_parent,
             case_14_the_default_branch_is_deleted,
-            b005_a_merged_branch_is_deleted,
-            b008_a_branch_on_which_nothing_happens,
-            b006_a_branch_that_waits_while_its_parent_goes_on,
-            b021_a_parent_without_a_common_commit,
-            b021_a_named_parent_that_is_missing,
+            a_merged_branch_is_deleted,
+            a_branch_on_which_nothing_happens,
+            a_branch_that_waits_while_its_parent_goes_on,
+            a_parent_without_a_common_commit,
+            a_named_parent_that_is_missing,
         ],
     );
     stage.stop_operator().unwrap();
@@ -112,7 +112,7 @@ fn waits_for_its_parent(
     assert_eq!(*first, before, "no history of its own");
 }
 
-fn b012_a_head_without_a_branch(stage: &Stage, case: &str) {
+fn a_head_without_a_branch(stage: &Stage, case: &str) {
     let point = |place: &Tenant<'_>, branch: &str| {
         let reference = format!("refs/heads/{branch}");
         let point = ["symbolic-ref", "HEAD", &reference];
@@ -127,7 +127,7 @@ fn b012_a_head_without_a_branch(stage: &Stage, case: &str) {
     );
 }
 
-fn b012_a_repository_with_a_tag_alone(stage: &Stage, case: &str) {
+fn a_repository_with_a_tag_alone(stage: &Stage, case: &str) {
     let run = |place: &Tenant<'_>, arguments: &[&str]| {
         place.repository.git(arguments).unwrap();
     };
@@ -143,7 +143,7 @@ fn b012_a_repository_with_a_tag_alone(stage: &Stage, case: &str) {
     );
 }
 
-fn b021_a_named_parent_that_is_missing(stage: &Stage, case: &str) {
+fn a_named_parent_that_is_missing(stage: &Stage, case: &str) {
     waits_for_its_parent(
         stage,
         case,
@@ -209,7 +209,7 @@ fn case_14_the_default_branch_is_deleted(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first", "second"]);
 }
 
-fn b005_a_merged_branch_is_deleted(stage: &Stage, case: &str) {
+fn a_merged_branch_is_deleted(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "reverser/edits".clone_into(&mut mirror.branch);
@@ -232,7 +232,7 @@ fn b005_a_merged_branch_is_deleted(stage: &Stage, case: &str) {
     assert_eq!(place.tip("reverser/edits~1"), theirs);
 }
 
-fn b008_a_branch_on_which_nothing_happens(stage: &Stage, case: &str) {
+fn a_branch_on_which_nothing_happens(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
@@ -256,7 +256,7 @@ fn b008_a_branch_on_which_nothing_happens(stage: &Stage, case: &str) {
     place.oracle("main", &[&before]);
 }
 
-fn b006_a_branch_that_waits_while_its_parent_goes_on(stage: &Stage, case: &str) {
+fn a_branch_that_waits_while_its_parent_goes_on(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "late".clone_into(&mut mirror.branch);
@@ -277,7 +277,7 @@ fn b006_a_branch_that_waits_while_its_parent_goes_on(stage: &Stage, case: &str) 
     assert_eq!(place.tip("late~2"), theirs);
 }
 
-fn b021_a_parent_without_a_common_commit(stage: &Stage, case: &str) {
+fn a_parent_without_a_common_commit(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let person = place.person();
     let orphan = ["checkout", "--quiet", "--orphan", "release/1.2"];

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{Tenant, stage};
 
 #[test]
-fn b010_the_second_claim_names_the_holder_and_takes_over_when_the_grant_is_revoked() {
+fn the_second_claim_names_the_holder_and_takes_over_when_the_grant_is_revoked() {
     let mut stage = stage(&[]);
     let first = Tenant::seeded(&stage, "first");
     first.start(&first.mirror());

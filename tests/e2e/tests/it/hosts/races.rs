@@ -10,14 +10,14 @@ fn case_15_16_17_32_whoever_was_faster_is_built_on_and_nobody_is_overwritten() {
     together(
         &stage,
         cases![
-            b003_somebody_pushes_between_two_edits,
+            somebody_pushes_between_two_edits,
             case_15_the_branch_moves_within_the_session,
             case_16_somebody_creates_the_branch_first,
             case_17_the_parent_moves_before_the_branch_is_created,
             case_32_the_branch_is_set_back,
             case_32_the_branch_is_rewritten_from_another_root,
-            b009_somebody_commits_the_same_bytes_first,
-            b011_whatever_is_beside_the_folder_stays,
+            somebody_commits_the_same_bytes_first,
+            whatever_is_beside_the_folder_stays,
         ],
     );
     stage.stop_operator().unwrap();
@@ -32,7 +32,7 @@ fn within_the_next_push(place: &Tenant<'_>, script: &str) {
         .unwrap();
 }
 
-fn b003_somebody_pushes_between_two_edits(stage: &Stage, case: &str) {
+fn somebody_pushes_between_two_edits(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let mut kept = vec![place.tip("main")];
@@ -129,7 +129,7 @@ fn case_32_the_branch_is_rewritten_from_another_root(stage: &Stage, case: &str) 
     assert_eq!(oracle.commits().unwrap()[0], theirs);
 }
 
-fn b009_somebody_commits_the_same_bytes_first(stage: &Stage, case: &str) {
+fn somebody_commits_the_same_bytes_first(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
@@ -149,7 +149,7 @@ fn b009_somebody_commits_the_same_bytes_first(stage: &Stage, case: &str) {
     assert_eq!(oracle.commits().unwrap().len(), 4);
 }
 
-fn b011_whatever_is_beside_the_folder_stays(stage: &Stage, case: &str) {
+fn whatever_is_beside_the_folder_stays(stage: &Stage, case: &str) {
     let place = Tenant::empty(stage, case);
     let foreign = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: keep}\n";
     let notes = format!("{FOLDER}/NOTES.md");

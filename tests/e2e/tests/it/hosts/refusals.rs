@@ -16,8 +16,8 @@ fn case_18_19_25_a_refusal_is_told_in_the_hosts_words_and_what_waited_lands_by_i
     together(
         &stage,
         cases![
-            b002_an_update_hook_refuses,
-            b013_b014_a_pre_receive_hook_refuses,
+            an_update_hook_refuses,
+            a_pre_receive_hook_refuses,
             case_19_a_hidden_branch,
             case_18_a_lock_is_held,
             case_18_names_that_git_cannot_keep_together,
@@ -27,7 +27,7 @@ fn case_18_19_25_a_refusal_is_told_in_the_hosts_words_and_what_waited_lands_by_i
     stage.stop_operator().unwrap();
 }
 
-fn b002_an_update_hook_refuses(stage: &Stage, case: &str) {
+fn an_update_hook_refuses(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "before");
@@ -84,7 +84,7 @@ exit 1
     assert_eq!(oracle.commits().unwrap().len(), 4);
 }
 
-fn b013_b014_a_pre_receive_hook_refuses(stage: &Stage, case: &str) {
+fn a_pre_receive_hook_refuses(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");

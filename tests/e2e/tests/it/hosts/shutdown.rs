@@ -38,11 +38,11 @@ fn case_35_an_end_in_any_phase_of_a_push_leaves_each_edit_to_be_made_once() {
     together(
         &stage,
         &[
-            (OWN_BRANCH, &b007_edits_on_a_branch_of_its_own),
+            (OWN_BRANCH, &edits_on_a_branch_of_its_own),
             (HALF_MADE, &is_published),
             (A_FILE, &is_published),
             (DOWN, &|stage, case| {
-                b149_nothing_can_be_published(stage, case, &relay, &is_down);
+                nothing_can_be_published(stage, case, &relay, &is_down);
             }),
         ],
     );
@@ -63,7 +63,7 @@ fn case_35_an_end_in_any_phase_of_a_push_leaves_each_edit_to_be_made_once() {
         let place = Tenant::again(&stage, case);
         assert_eq!(place.repository.commits("main").unwrap().len(), 2, "{case}");
     }
-    b017_leave_half_made_stores(&stores);
+    leave_half_made_stores(&stores);
     is_down.store(false, Ordering::SeqCst);
     let flags = FLAGS.map(str::to_owned);
     stage.start_operator_with(&flags).unwrap();
@@ -71,8 +71,8 @@ fn case_35_an_end_in_any_phase_of_a_push_leaves_each_edit_to_be_made_once() {
     let goes_on: &(dyn Fn(&Stage, &str) + Sync) = &goes_on;
     let on_main = [WINDOW, IN_TIME, TOO_LATE, PACK, HALF_MADE, A_FILE];
     let mut cases: Vec<Case<'_>> = on_main.map(|case| (case, goes_on)).to_vec();
-    cases.push((OWN_BRANCH, &b007_edits_go_on));
-    cases.push((DOWN, &b149_each_edit_is_there));
+    cases.push((OWN_BRANCH, &edits_go_on));
+    cases.push((DOWN, &each_edit_is_there));
     together(&stage, &cases);
     stage.stop_operator().unwrap();
 }
@@ -103,7 +103,7 @@ fn goes_on(stage: &Stage, case: &str) {
 }
 
 /// Leaves what a start that ended half-way, or somebody else, may have left where the stores are.
-fn b017_leave_half_made_stores([half_made, a_file]: &[PathBuf; 2]) {
+fn leave_half_made_stores([half_made, a_file]: &[PathBuf; 2]) {
     for file in files_below(half_made) {
         fs::write(file, "").unwrap();
     }
@@ -134,7 +134,7 @@ fn window_is_open(stage: &Stage, case: &str) {
     .unwrap();
 }
 
-fn b007_edits_on_a_branch_of_its_own(stage: &Stage, case: &str) {
+fn edits_on_a_branch_of_its_own(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "fresh".clone_into(&mut mirror.branch);
@@ -145,7 +145,7 @@ fn b007_edits_on_a_branch_of_its_own(stage: &Stage, case: &str) {
     }
 }
 
-fn b007_edits_go_on(stage: &Stage, case: &str) {
+fn edits_go_on(stage: &Stage, case: &str) {
     let place = Tenant::again(stage, case);
     for value in ["third", "fourth"] {
         place.edit("settings", value);
@@ -159,7 +159,7 @@ fn b007_edits_go_on(stage: &Stage, case: &str) {
 
 const OBJECTS: usize = 5;
 
-fn b149_nothing_can_be_published(stage: &Stage, case: &str, relay: &Relay, is_down: &AtomicBool) {
+fn nothing_can_be_published(stage: &Stage, case: &str, relay: &Relay, is_down: &AtomicBool) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror_through(relay));
     is_down.store(true, Ordering::SeqCst);
@@ -203,7 +203,7 @@ fn b149_nothing_can_be_published(stage: &Stage, case: &str, relay: &Relay, is_do
     assert!(0.0 < oldest && oldest < gauge("git_next_retry_timestamp_seconds"));
 }
 
-fn b149_each_edit_is_there(stage: &Stage, case: &str) {
+fn each_edit_is_there(stage: &Stage, case: &str) {
     let place = Tenant::again(stage, case);
     for object in 0..OBJECTS {
         let object = format!("object-{object}");

@@ -15,7 +15,7 @@ fn case_31_a_store_that_is_lost_or_damaged_is_fetched_again_and_no_write_is_drop
         &stage,
         cases![case_31_a_store_is_lost, case_31_a_store_is_damaged],
     );
-    d33_the_whole_data_folder_is_lost(&stage);
+    the_whole_data_folder_is_lost(&stage);
     stage.stop_operator().unwrap();
 }
 
@@ -54,7 +54,7 @@ fn waits_meanwhile(stage: &Stage, case: &str, spoil: impl FnOnce(&Path)) {
 }
 
 /// With the journals: nothing on the disk remembers what waits.
-fn d33_the_whole_data_folder_is_lost(stage: &Stage) {
+fn the_whole_data_folder_is_lost(stage: &Stage) {
     let place = Tenant::seeded(stage, "everything-is-lost");
     place.start(&place.mirror());
     place.publish("settings", "first");

@@ -200,7 +200,7 @@ fn patches((path, value): (String, &Value)) -> Vec<Value> {
 }
 
 #[test]
-fn d27_another_cluster_makes_the_edited_object_of_the_edited_document() {
+fn another_cluster_makes_the_edited_object_of_the_edited_document() {
     let all = format!("{}---\n{DEPENDENT}", file(DOCUMENTS));
     let (definitions, documents): (Vec<&str>, Vec<&str>) = all
         .split("---\n")

@@ -65,7 +65,7 @@ fn differences(
 }
 
 #[test]
-fn d27_the_record_is_what_the_api_server_answers() {
+fn the_record_is_what_the_api_server_answers() {
     let control_plane = ControlPlane::start().unwrap();
     let answers = Answers::of(&control_plane).unwrap();
     let recorded = answers.record().unwrap();
@@ -127,7 +127,7 @@ fn keeps(sent: &Value, returned: &Value) -> bool {
 }
 
 #[test]
-fn d27_what_people_write_comes_back_without_a_difference() {
+fn what_people_write_comes_back_without_a_difference() {
     let control_plane = ControlPlane::start().unwrap();
     let kubectl = control_plane.as_admin().unwrap();
     kubectl.run(&["create", "namespace", "team-a"]).unwrap();

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn ov_1_only_what_differs_reaches_the_document() {
+fn only_what_differs_reaches_the_document() {
     let files = own("namespace: shop\ncommonLabels: {team: a}\n");
     assert_eq!(edits(&files, &[("web", REPLICAS, json!(1))]), [""; 0]);
     for (pointer, value, expected) in [
@@ -41,7 +41,7 @@ fn ov_1_only_what_differs_reaches_the_document() {
 }
 
 #[test]
-fn ro_2_other_fields_of_a_base_are_refused() {
+fn other_fields_of_a_base_are_refused() {
     let files = overlay("", "");
     for (pointer, value, line) in [
         ("/spec/template/metadata/labels/app", json!("x"), 9),
@@ -57,7 +57,7 @@ fn ro_2_other_fields_of_a_base_are_refused() {
 }
 
 #[test]
-fn ro_3_what_a_patch_supplies_is_refused_and_nothing_else() {
+fn what_a_patch_supplies_is_refused_and_nothing_else() {
     let mut files =
         own("patches: [{path: p.yaml}]\nimages: [{name: nginx, newTag: '2'}, {name: p}]\n");
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec:\n  replicas: 9\n  template:\n    spec:\n      containers:\n        - name: side\n          image: p:1\n";
@@ -83,7 +83,7 @@ fn ro_3_what_a_patch_supplies_is_refused_and_nothing_else() {
 }
 
 #[test]
-fn ro_4_what_a_transformer_supplies_is_refused() {
+fn what_a_transformer_supplies_is_refused() {
     let files =
         own("namespace: shop\nlabels:\n  - pairs: {team: a}\ncommonAnnotations:\n  note: b\n");
     for (pointer, line) in [
@@ -107,7 +107,7 @@ fn ro_4_what_a_transformer_supplies_is_refused() {
 }
 
 #[test]
-fn ro_5_what_a_patch_adds_is_not_copied() {
+fn what_a_patch_adds_is_not_copied() {
     let mut files = own("patches: [{path: p.yaml}]\n");
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec:\n  template:\n    spec:\n      containers:\n        - name: side\n          image: p:1\n";
     files.push(("app/p.yaml", patch.to_owned()));
@@ -136,7 +136,7 @@ fn ro_5_what_a_patch_adds_is_not_copied() {
 }
 
 #[test]
-fn ro_6_a_render_that_is_as_wanted_needs_no_edit() {
+fn a_render_that_is_as_wanted_needs_no_edit() {
     let mut files = overlay(
         "namespace: shop\ncommonLabels: {a: b}\nimages: [{name: nginx, newTag: '2'}]\n",
         "",
@@ -153,7 +153,7 @@ fn ro_6_a_render_that_is_as_wanted_needs_no_edit() {
 }
 
 #[test]
-fn ns_5_an_object_that_the_build_puts_nowhere_is_found() {
+fn an_object_that_the_build_puts_nowhere_is_found() {
     let tree = tree_of(&own(""));
     let app = FolderPath::new("app").unwrap();
     let mut desired_changes = desired_changes(&tree, &[("web", REPLICAS, json!(2))]);
@@ -178,7 +178,7 @@ fn ns_5_an_object_that_the_build_puts_nowhere_is_found() {
 }
 
 #[test]
-fn ns_8_an_object_of_no_namespace_is_found_in_the_one_that_kustomize_gives_it() {
+fn an_object_of_no_namespace_is_found_in_the_one_that_kustomize_gives_it() {
     let mut files = own("namespace: shop\n");
     files[1].1 =
         "apiVersion: example.com/v1\nkind: Planet\nmetadata:\n  name: web\nspec: {size: 1}\n"
@@ -206,7 +206,7 @@ fn ns_8_an_object_of_no_namespace_is_found_in_the_one_that_kustomize_gives_it() 
     );
 }
 #[test]
-fn rv_3_one_refusal_holds_nothing_else_back() {
+fn one_refusal_holds_nothing_else_back() {
     let files = own("commonLabels: {a: b}\n");
     let changed = changed(
         &files,
@@ -226,7 +226,7 @@ fn rv_3_one_refusal_holds_nothing_else_back() {
 }
 
 #[test]
-fn rv_3_an_edit_that_moves_another_object_is_refused_alone() {
+fn an_edit_that_moves_another_object_is_refused_alone() {
     // The name decides which entry is for an image, and the label which selector is meant.
     let files =
         own("images:\n  - name: nginx\n    newName: caddy\n  - name: caddy\n    newTag: '5'\n");
@@ -245,7 +245,7 @@ fn rv_3_an_edit_that_moves_another_object_is_refused_alone() {
 }
 
 #[test]
-fn d22_an_encrypted_document_gets_no_plain_value() {
+fn an_encrypted_document_gets_no_plain_value() {
     let mut files = own("");
     files[1].1 = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: web\ndata:\n  a: ENC[x]\nsops: {mac: m}\n"
         .to_owned();
@@ -256,7 +256,7 @@ fn d22_an_encrypted_document_gets_no_plain_value() {
 }
 
 #[test]
-fn ed_2_a_key_that_kustomize_drops_is_refused_by_name() {
+fn a_key_that_kustomize_drops_is_refused_by_name() {
     let changed = changed(&own(""), &[("web", "/spec/<<", json!("x"))]);
     assert!(changed.files.is_empty());
     let message = &changed.refused[0].1.message;

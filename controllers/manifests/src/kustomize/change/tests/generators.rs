@@ -26,7 +26,7 @@ fn with(entry: &str) -> Folder<'static> {
 }
 
 #[test]
-fn cg_1_a_file_becomes_the_value() {
+fn a_file_becomes_the_value() {
     let files = with("  files: [page, other=page]\n");
     // One file for two keys changes only when both do.
     assert_eq!(
@@ -41,7 +41,7 @@ fn cg_1_a_file_becomes_the_value() {
 }
 
 #[test]
-fn cg_2_a_line_is_edited_in_place() {
+fn a_line_is_edited_in_place() {
     let files = with("  envs: [a.env, b.env]\n");
     assert_eq!(
         edits(&files, &[("web", "/data/B", json!("x y"))]),
@@ -50,7 +50,7 @@ fn cg_2_a_line_is_edited_in_place() {
 }
 
 #[test]
-fn cg_3_a_literal_is_edited_in_place() {
+fn a_literal_is_edited_in_place() {
     let files = with("  literals:\n  - a=1 # one\n  - 'b=\"2\"'\n");
     assert_eq!(
         edits(&files, &[("web", "/data/a", json!("5"))]),
@@ -69,7 +69,7 @@ fn cg_3_a_literal_is_edited_in_place() {
 }
 
 #[test]
-fn cg_4_a_key_that_is_gone_takes_its_input_along() {
+fn a_key_that_is_gone_takes_its_input_along() {
     let files = with("  envs: [a.env]\n  literals:\n  - c=1\n  - d=2\n");
     assert_eq!(
         edits(
@@ -84,7 +84,7 @@ fn cg_4_a_key_that_is_gone_takes_its_input_along() {
 }
 
 #[test]
-fn cg_5_a_key_of_a_file_is_not_taken_away() {
+fn a_key_of_a_file_is_not_taken_away() {
     let files = with("  files: [page]\n");
     assert_eq!(
         refusals(&files, &[("web", "/data/page", json!(null))]),
@@ -93,7 +93,7 @@ fn cg_5_a_key_of_a_file_is_not_taken_away() {
 }
 
 #[test]
-fn cg_6_a_new_key_goes_to_the_only_file_of_lines() {
+fn a_new_key_goes_to_the_only_file_of_lines() {
     let files = with("  envs: [a.env]\n  literals: [c=1]\n");
     assert_eq!(
         edits(&files, &[("web", "/data/N", json!("9"))]),
@@ -102,7 +102,7 @@ fn cg_6_a_new_key_goes_to_the_only_file_of_lines() {
 }
 
 #[test]
-fn cg_7_a_new_key_becomes_a_literal_where_no_lines_are_read() {
+fn a_new_key_becomes_a_literal_where_no_lines_are_read() {
     let files = with("  files: [page]\n  literals:\n  - c=1\n");
     assert_eq!(
         edits(
@@ -117,7 +117,7 @@ fn cg_7_a_new_key_becomes_a_literal_where_no_lines_are_read() {
 }
 
 #[test]
-fn cg_8_a_new_key_without_a_single_place_is_refused() {
+fn a_new_key_without_a_single_place_is_refused() {
     for entry in ["  envs: [a.env, b.env]\n", "  files: [page]\n"] {
         assert_eq!(
             refusals(&with(entry), &[("web", "/data/n", json!("9"))]),
@@ -128,7 +128,7 @@ fn cg_8_a_new_key_without_a_single_place_is_refused() {
 }
 
 #[test]
-fn cg_9_nothing_but_text_is_changed() {
+fn nothing_but_text_is_changed() {
     let options = "  literals: [a=1]\n  options:\n    labels: {team: x}\n";
     let files = with(options);
     for (pointer, value, line) in [
@@ -148,7 +148,7 @@ fn cg_9_nothing_but_text_is_changed() {
 }
 
 #[test]
-fn cg_10_a_generator_of_a_base_is_refused() {
+fn a_generator_of_a_base_is_refused() {
     let mut files = vec![(
         "app/kustomization.yaml",
         "resources: [../base]\n".to_owned(),
@@ -166,7 +166,7 @@ fn cg_10_a_generator_of_a_base_is_refused() {
 }
 
 #[test]
-fn cg_13_what_an_input_cannot_say_is_refused() {
+fn what_an_input_cannot_say_is_refused() {
     let files = with("  envs: [a.env]\n  literals: ['c=1']\n");
     for (pointer, at) in [
         ("/data/A", "a.env:2"),
@@ -180,7 +180,7 @@ fn cg_13_what_an_input_cannot_say_is_refused() {
 }
 
 #[test]
-fn ro_3_the_empty_data_of_a_patch_cannot_go() {
+fn the_empty_data_of_a_patch_cannot_go() {
     let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {}\n";
     let files = generator("patches: [{path: p.yaml}]\n", &[("app/p.yaml", patch)]);
     assert_eq!(

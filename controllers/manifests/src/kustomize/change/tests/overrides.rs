@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn ov_2_the_entry_that_supplied_a_value_is_edited() {
+fn the_entry_that_supplied_a_value_is_edited() {
     let count = "replicas: [{name: web, count: 2}]\n";
     assert_eq!(
         edits(&own(count), &[("web", REPLICAS, json!(5))]),
@@ -38,7 +38,7 @@ fn ov_2_the_entry_that_supplied_a_value_is_edited() {
 }
 
 #[test]
-fn ov_3_only_keys_that_an_entry_has_are_changed() {
+fn only_keys_that_an_entry_has_are_changed() {
     let both = |image: &str| [("web", IMAGE, json!(image)), ("other", IMAGE, json!(image))];
     let named = own("images:\n  - name: nginx\n    newName: mirror/nginx\n");
     assert_eq!(
@@ -56,7 +56,7 @@ fn ov_3_only_keys_that_an_entry_has_are_changed() {
 }
 
 #[test]
-fn ov_4_a_part_that_no_entry_writes_goes_to_the_document() {
+fn a_part_that_no_entry_writes_goes_to_the_document() {
     let files = own("images:\n  - name: nginx\n    newName: mirror/nginx\n");
     let digest = "mirror/nginx:1.0@sha256:ab";
     assert_eq!(
@@ -79,7 +79,7 @@ fn ov_4_a_part_that_no_entry_writes_goes_to_the_document() {
 }
 
 #[test]
-fn ov_5_a_tag_stays_text() {
+fn a_tag_stays_text() {
     let both = |image: &str| [("web", IMAGE, json!(image)), ("other", IMAGE, json!(image))];
     let files = own("images:\n  - name: nginx\n    newTag: stable\n");
     for (tag, written) in [
@@ -97,7 +97,7 @@ fn ov_5_a_tag_stays_text() {
 }
 
 #[test]
-fn ov_6_chained_entries_each_keep_their_part() {
+fn chained_entries_each_keep_their_part() {
     let files = overlay(
         "images: [{name: mirror, newTag: '2'}]\n",
         "images: [{name: nginx, newName: mirror}]\n",
@@ -116,7 +116,7 @@ fn ov_6_chained_entries_each_keep_their_part() {
 }
 
 #[test]
-fn ov_7_what_an_entry_cannot_say_is_refused() {
+fn what_an_entry_cannot_say_is_refused() {
     let tag = own("images:\n  - name: nginx\n    newTag: '2'\n");
     let digest = own("images:\n  - name: nginx\n    digest: sha256:ab\n");
     for (files, image) in [
@@ -154,7 +154,7 @@ fn ov_7_what_an_entry_cannot_say_is_refused() {
 }
 
 #[test]
-fn ov_8_an_entry_that_serves_others_changes_only_with_all_of_them() {
+fn an_entry_that_serves_others_changes_only_with_all_of_them() {
     let files = own("images:\n  - name: nginx\n    newTag: '2'\n");
     assert_eq!(
         refusals(&files, &[("web", IMAGE, json!("nginx:3"))]),
@@ -179,7 +179,7 @@ fn ov_8_an_entry_that_serves_others_changes_only_with_all_of_them() {
 }
 
 #[test]
-fn ov_11_what_a_base_says_is_overridden_in_the_overlay() {
+fn what_a_base_says_is_overridden_in_the_overlay() {
     let plain = overlay("", "");
     assert_eq!(
         edits(&plain, &[("web", REPLICAS, json!(4))]),

@@ -31,7 +31,7 @@ outside
 ";
 
 #[test]
-fn cg_11_a_generated_object_goes_with_its_entry_and_with_what_nothing_else_reads() {
+fn a_generated_object_goes_with_its_entry_and_with_what_nothing_else_reads() {
     let known = Known::of(SHARED);
     let removed = known.generated(&["ConfigMap one"]);
     assert_eq!(
@@ -49,7 +49,7 @@ fn cg_11_a_generated_object_goes_with_its_entry_and_with_what_nothing_else_reads
 }
 
 #[test]
-fn cg_14_a_file_goes_with_the_last_entry_that_reads_it() {
+fn a_file_goes_with_the_last_entry_that_reads_it() {
     let known = Known::of(SHARED);
     let removed = known.generated(&["ConfigMap two"]);
     assert_eq!(names(&removed.files), ["app/kustomization.yaml"]);
@@ -66,7 +66,7 @@ fn cg_14_a_file_goes_with_the_last_entry_that_reads_it() {
 }
 
 #[test]
-fn cg_11_a_kustomization_never_goes() {
+fn a_kustomization_never_goes() {
     let known = Known::of(
         "== app/kustomization.yaml
 configMapGenerator: [{name: one, files: [kustomization.yaml, below/Kustomization]}]
@@ -82,7 +82,7 @@ resources: []
 }
 
 #[test]
-fn cg_14_what_another_kustomization_reads_stays() {
+fn what_another_kustomization_reads_stays() {
     for reader in [
         "configMapGenerator: [{name: a, files: [../app/read.yaml]}]",
         "resources: [../app/read.yaml]",
@@ -115,7 +115,7 @@ metadata: {{name: two}}
 }
 
 #[test]
-fn cg_17_the_last_entry_takes_its_key_along_and_the_kustomization_still_builds() {
+fn the_last_entry_takes_its_key_along_and_the_kustomization_still_builds() {
     for (before, after) in [
         (
             "namespace: team\nconfigMapGenerator:\n  - name: a\n    literals: [a=1]\ngeneratorOptions: # all\n  disableNameSuffixHash: true\n",
@@ -135,7 +135,7 @@ fn cg_17_the_last_entry_takes_its_key_along_and_the_kustomization_still_builds()
 }
 
 #[test]
-fn cg_11_a_generator_that_is_never_written_keeps_its_entry() {
+fn a_generator_that_is_never_written_keeps_its_entry() {
     let base = "== base/kustomization.yaml
 configMapGenerator:
   - {name: other, literals: [a=1]}
@@ -164,7 +164,7 @@ resources: [../base]
 }
 
 #[test]
-fn cg_11_what_cannot_be_taken_out_stays_and_the_others_go() {
+fn what_cannot_be_taken_out_stays_and_the_others_go() {
     let known = Known::of(
         "== app/kustomization.yaml
 configMapGenerator: [{name: one, literals: [a=1]}]

@@ -44,7 +44,7 @@ $patch: delete
 ";
 
 #[test]
-fn dp_2_an_inherited_object_goes_by_a_patch_that_says_whose_it_is() {
+fn an_inherited_object_goes_by_a_patch_that_says_whose_it_is() {
     let known = Known::of(TWO);
     let web = ["Deployment web"];
     let after = known.without(&web, known.inherited(&web));
@@ -60,7 +60,7 @@ patches: # some
 }
 
 #[test]
-fn dp_7_each_object_goes_by_a_file_of_its_own() {
+fn each_object_goes_by_a_file_of_its_own() {
     let known = Known::of(TWO);
     let both = ["Deployment web", "ConfigMap a/settings"];
     let removed = known.inherited(&both);
@@ -75,7 +75,7 @@ fn dp_7_each_object_goes_by_a_file_of_its_own() {
 }
 
 #[test]
-fn dp_1_what_a_base_generates_goes_by_a_patch_too() {
+fn what_a_base_generates_goes_by_a_patch_too() {
     let known = Known::of(
         "== base/kustomization.yaml
 configMapGenerator: [{name: settings, literals: [a=1]}]
@@ -96,7 +96,7 @@ namespace: team
 }
 
 #[test]
-fn dp_6_a_patch_says_what_its_object_is_called_before_the_namespace_of_the_overlay() {
+fn a_patch_says_what_its_object_is_called_before_the_namespace_of_the_overlay() {
     let chain = |middle: &str, app: &str| {
         Known::of(&format!(
             "== base/kustomization.yaml
@@ -174,7 +174,7 @@ resources: [../middle]
 }
 
 #[test]
-fn dp_6_an_object_that_no_patch_can_name_alone_stays() {
+fn an_object_that_no_patch_can_name_alone_stays() {
     let folder = |namespace: &str| {
         Known::of(&format!(
             "== base/kustomization.yaml
@@ -212,7 +212,7 @@ resources: [../a, ../base]
 }
 
 #[test]
-fn dp_8_a_file_is_named_after_its_object_as_far_as_it_has_to_be() {
+fn a_file_is_named_after_its_object_as_far_as_it_has_to_be() {
     let known = Known::of(TWO);
     let all = [
         (
@@ -251,7 +251,7 @@ fn dp_8_a_file_is_named_after_its_object_as_far_as_it_has_to_be() {
 }
 
 #[test]
-fn d55_a_name_that_no_file_system_holds_is_escaped_or_refused() {
+fn a_name_that_no_file_system_holds_is_escaped_or_refused() {
     let named = |name: &str| {
         Known::of(&format!(
             "== base/kustomization.yaml
@@ -278,7 +278,7 @@ resources: [../base]
 }
 
 #[test]
-fn dp_4_what_is_there_already_stays() {
+fn what_is_there_already_stays() {
     let known = Known::of(TWO);
     let web = "app/deployment-web-delete.yaml";
     let there = |bytes: &str| {
@@ -310,7 +310,7 @@ fn dp_4_what_is_there_already_stays() {
 }
 
 #[test]
-fn dp_4_a_folder_at_the_place_of_a_patch_stays() {
+fn a_folder_at_the_place_of_a_patch_stays() {
     let known = Known::of(&format!(
         "{TWO}== app/deployment-web-delete.yaml/a.txt\na\n"
     ));
@@ -322,7 +322,7 @@ fn dp_4_a_folder_at_the_place_of_a_patch_stays() {
 }
 
 #[test]
-fn dp_1_a_patch_is_listed_however_the_list_is_written() {
+fn a_patch_is_listed_however_the_list_is_written() {
     let folder = |list: &str| {
         Known::of(&TWO.replace(
             "patches: # some\n- path: more.yaml # more\n",

@@ -72,7 +72,7 @@ fn found(known: &Known, going: &[RemovedObject<'_>]) -> Vec<String> {
 }
 
 #[test]
-fn dl_13_entries_for_nothing_else_are_found() {
+fn entries_for_nothing_else_are_found() {
     let known = Known::of(FOLDER);
     let object = |title| known.object(title);
     let (web, set, shop) = (
@@ -110,7 +110,7 @@ fn dl_13_entries_for_nothing_else_are_found() {
 }
 
 #[test]
-fn dp_9_d55_a_count_goes_with_its_last_workload_and_an_image_never_does() {
+fn a_count_goes_with_its_last_workload_and_an_image_never_does() {
     let known = Known::of(FOLDER);
     let shop = known.object("Deployment shop");
     let found = orphans(
@@ -137,7 +137,7 @@ fn dp_9_d55_a_count_goes_with_its_last_workload_and_an_image_never_does() {
 }
 
 #[test]
-fn dl_13_a_patch_for_nothing_else_keeps_its_object() {
+fn a_patch_for_nothing_else_keeps_its_object() {
     let known = Known::of(FOLDER);
     let own = known.object("Deployment own");
     let found = orphans(
@@ -171,7 +171,7 @@ fn dl_13_a_patch_for_nothing_else_keeps_its_object() {
 }
 
 #[test]
-fn dl_13_a_count_that_is_never_written_keeps_its_object() {
+fn a_count_that_is_never_written_keeps_its_object() {
     let known = Known::of(
         "== app/kustomization.yaml
 resources: [web.yaml]

@@ -55,7 +55,7 @@ fn restored(known: &Known, wanted: &str) -> Option<Attempt> {
 }
 
 #[test]
-fn dp_3_an_object_comes_back_with_every_byte_of_before() {
+fn an_object_comes_back_with_every_byte_of_before() {
     for kustomization in [
         "# ours\nresources:\n- ../base # all\n",
         "resources:\n  - ../base\n\n# last\n",
@@ -79,7 +79,7 @@ fn dp_3_an_object_comes_back_with_every_byte_of_before() {
 }
 
 #[test]
-fn dp_3_an_object_is_known_by_what_is_live() {
+fn an_object_is_known_by_what_is_live() {
     let known = folder("resources: [../base]\nnamespace: team\n");
     let all = ["Deployment team/web", "ConfigMap team/settings"];
     let after = known.without(&all, known.inherited(&all));
@@ -108,7 +108,7 @@ fn dp_3_an_object_is_known_by_what_is_live() {
 }
 
 #[test]
-fn dp_3_of_two_objects_of_one_name_the_one_in_the_namespace_comes_back() {
+fn of_two_objects_of_one_name_the_one_in_the_namespace_comes_back() {
     let second = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\n---\n";
     let app = "== app/kustomization.yaml\nresources: [../base]\n";
     let known =
@@ -131,7 +131,7 @@ fn dp_3_of_two_objects_of_one_name_the_one_in_the_namespace_comes_back() {
 }
 
 #[test]
-fn dp_3_a_patch_goes_alone_and_only_where_it_keeps_the_object_away() {
+fn a_patch_goes_alone_and_only_where_it_keeps_the_object_away() {
     let known = folder("resources: [../base]\n");
     let all = ["Deployment web", "ConfigMap a/settings"];
     let after = known.without(&all, known.inherited(&all));
@@ -154,7 +154,7 @@ fn dp_3_a_patch_goes_alone_and_only_where_it_keeps_the_object_away() {
 }
 
 #[test]
-fn dp_4_a_patch_that_was_edited_stays_and_the_object_away() {
+fn a_patch_that_was_edited_stays_and_the_object_away() {
     let known = folder("resources: [../base]\n");
     let web = ["Deployment web"];
     let after = known.without(&web, known.inherited(&web));
@@ -182,7 +182,7 @@ fn dp_4_a_patch_that_was_edited_stays_and_the_object_away() {
 }
 
 #[test]
-fn dp_4_a_patch_of_somebody_else_keeps_what_it_takes_away() {
+fn a_patch_of_somebody_else_keeps_what_it_takes_away() {
     let target = "resources: [../base]
 patches:
   - path: gone.yaml
