@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::schema;
 use crate::words::words;
 
-/// Bounds `catchUpAfter`: off, or an interval that neither hurries nor forgets the applier.
+/// Restricts `catchUpAfter` to 0s (off) or 10s to 24h.
 pub(crate) fn catch_up_bounds() -> Rule {
     schema::duration_rule(
         "self",
@@ -18,7 +18,7 @@ pub(crate) fn catch_up_bounds() -> Rule {
     .message("must be 0s, or from 10s to 24h")
 }
 
-/// One apply that was asked of the applier.
+/// An apply requested from the applier.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Operation {
@@ -48,7 +48,7 @@ pub struct Operation {
 }
 
 words! {
-    /// How far an operation is.
+    /// The phase of an operation.
     pub enum OperationPhase {
         /// Asked for.
         Requested = "Requested",

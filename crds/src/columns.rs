@@ -4,7 +4,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 
 use crate::conditions::ConditionType;
 
-/// One column: shown always, or only with `-o wide`.
+/// A printer column, shown always or only with `-o wide`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Column {
     name: &'static str,
@@ -13,7 +13,7 @@ pub(crate) struct Column {
     wide: bool,
 }
 
-/// Where a column reads.
+/// The source of a column's value.
 #[derive(Debug, Clone, Copy)]
 enum Source {
     Path(&'static str),
@@ -27,10 +27,10 @@ impl Column {
     /// Whether the object is ready.
     pub(crate) const READY: Self = Self::status("Ready", ConditionType::Ready);
 
-    /// Why it is or is not, in one word.
+    /// The reason of `Ready`.
     pub(crate) const REASON: Self = Self::reason("Reason", ConditionType::Ready);
 
-    /// Why it is or is not, in a sentence; too long for the short form.
+    /// The message of `Ready`; shown only with `-o wide`.
     pub(crate) const MESSAGE: Self = Self::new(
         "Message",
         "string",
@@ -38,17 +38,17 @@ impl Column {
     )
     .wide();
 
-    /// A text of the object.
+    /// A string field.
     pub(crate) const fn text(name: &'static str, path: &'static str) -> Self {
         Self::new(name, "string", Source::Path(path))
     }
 
-    /// A number of the object.
+    /// A numeric field.
     pub(crate) const fn number(name: &'static str, path: &'static str) -> Self {
         Self::new(name, "integer", Source::Path(path))
     }
 
-    /// A time of the object, shown as an age.
+    /// A timestamp field, shown as an age.
     pub(crate) const fn age(name: &'static str, path: &'static str) -> Self {
         Self::new(name, "date", Source::Path(path))
     }

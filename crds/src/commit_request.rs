@@ -53,9 +53,9 @@ pub struct CommitRequestSpec {
         length(min = 1, max = 1024),
         extend("x-kubernetes-validations" = [
             Rule::new(r"!self.matches('[\\x00-\\x09\\x0b-\\x1f\\x7f]')")
-                .message("message holds no control character except newline"),
+                .message("message must not contain control characters except newline"),
             Rule::new(r"self.matches('[^\\s\\p{Z}\\x{85}]')")
-                .message("message holds more than whitespace"),
+                .message("message must contain more than whitespace"),
         ])
     )]
     pub message: Option<String>,
@@ -116,7 +116,7 @@ words! {
 }
 
 words! {
-    /// What follows when there is nothing to commit.
+    /// The action when there is nothing to commit.
     pub enum WhenNothingToCommit {
         /// The request ends without a commit.
         Resolve = "Resolve",

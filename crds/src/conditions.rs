@@ -61,21 +61,21 @@ words! {
     /// Why a condition has its status.
     pub enum Reason {
         // Of every kind.
-        /// Everything holds.
+        /// All checks passed.
         Succeeded = "Succeeded",
-        /// Something is under way, or waits for a retry that needs nobody.
+        /// Work is in progress or will be retried automatically.
         Progressing = "Progressing",
         /// A check has not answered yet.
         Checking = "Checking",
         /// A reconcile is under way.
         Reconciling = "Reconciling",
-        /// A person has to repair something first.
+        /// A problem needs user action.
         Stalled = "Stalled",
         /// No grant admits the namespace.
         NamespaceNotAuthorized = "NamespaceNotAuthorized",
         /// A part of the spec that only a reconcile can check is not valid.
         InvalidConfig = "InvalidConfig",
-        /// Something that comes first is not there yet.
+        /// A prerequisite is not met yet.
         Blocked = "Blocked",
         // GitProvider and GitReceiver.
         /// The Secret does not exist.
@@ -103,9 +103,9 @@ words! {
         BranchConflict = "BranchConflict",
         /// Neither the branch nor its parent is on the remote.
         ParentBranchNotFound = "ParentBranchNotFound",
-        /// The parent is back, and what was held is being published.
+        /// The parent branch exists again, and the pending writes are being published.
         RecoveringParentBranch = "RecoveringParentBranch",
-        /// The disk of the operator does not take what should be kept.
+        /// The operator cannot write to its disk.
         StorageUnavailable = "StorageUnavailable",
         // KubeProvider.
         /// The operator's own identity is used.
@@ -130,7 +130,7 @@ words! {
         AuditRouteTooLong = "AuditRouteTooLong",
         /// A fact has arrived.
         Received = "Received",
-        /// The fact transport fails, so no route can be judged.
+        /// The fact transport fails, so no route can be checked.
         TransportUnavailable = "TransportUnavailable",
         /// No audit request has reached this operator.
         NoAuditDelivery = "NoAuditDelivery",
@@ -138,7 +138,7 @@ words! {
         RouteUnused = "RouteUnused",
         /// CommitRequests are watched.
         Watching = "Watching",
-        /// No GitTarget is lent a namespace of this cluster.
+        /// No GitTarget is granted a namespace of this cluster.
         NothingToWatch = "NothingToWatch",
         /// The cluster does not know CommitRequests.
         CrdNotInstalled = "CRDNotInstalled",
@@ -171,7 +171,7 @@ words! {
         SecretCreateDisabled = "SecretCreateDisabled",
         /// Encryption cannot be used.
         EncryptionNotConfigured = "EncryptionNotConfigured",
-        /// Nobody writes the branch yet.
+        /// The branch writer is not running yet.
         WorkerUnavailable = "WorkerUnavailable",
         /// The source is the operator's own cluster.
         LocalCluster = "LocalCluster",
@@ -197,7 +197,7 @@ words! {
         WatchError = "WatchError",
         /// The credential may not watch a type.
         WatchNotPermitted = "WatchNotPermitted",
-        /// The branch takes no changes until a push lands.
+        /// The branch accepts no changes until a push succeeds.
         BranchIntakePaused = "BranchIntakePaused",
         /// A watch is not ready.
         NotReady = "NotReady",
@@ -205,7 +205,7 @@ words! {
         NoResolvedTypes = "NoResolvedTypes",
         /// The folder is safe to write.
         GitPathAccepted = "GitPathAccepted",
-        /// The folder holds content that cannot be kept up.
+        /// The folder contains content that the operator cannot maintain.
         UnsupportedContent = "UnsupportedContent",
         /// An ignore file hides a path that is written.
         IgnoreShadowsManagedPath = "IgnoreShadowsManagedPath",
@@ -298,9 +298,9 @@ words! {
         NoWindow = "NoWindow",
         /// Only another author's window was open.
         WindowMismatch = "WindowMismatch",
-        /// Git held everything already.
+        /// Git already contained the changes.
         AlreadyPresent = "AlreadyPresent",
-        /// Nobody knows who made the request.
+        /// The creator of the request is unknown.
         AuthorUnresolved = "AuthorUnresolved",
         /// The GitTarget does not admit the request.
         NotAllowed = "NotAllowed",
@@ -308,7 +308,7 @@ words! {
         SaveInProgress = "SaveInProgress",
         /// The commit could not be made or pushed.
         FinalizeFailed = "FinalizeFailed",
-        /// Nobody writes the branch yet.
+        /// The branch writer is not running yet.
         WaitingForWorker = "WaitingForWorker",
         /// No window is open yet.
         WaitingForWindow = "WaitingForWindow",

@@ -1,4 +1,4 @@
-//! Durations as Go spells them, kept as the text that a person wrote.
+//! Durations in Go's syntax, preserving the original string.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -13,7 +13,7 @@ pub const PATTERN: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$";
 /// The longest text that is accepted.
 pub const MAX_LENGTH: usize = 64;
 
-/// What Go's own type can hold; a longer span would be unreadable for every Go client.
+/// The maximum of Go's `time.Duration`; Go clients could not parse a longer one.
 const MAX_NANOSECONDS: u128 = i64::MAX as u128;
 
 /// A duration such as `750ms` or `1m30s`.
@@ -26,7 +26,7 @@ pub struct GoDuration {
     nanoseconds: u64,
 }
 
-/// A text that is no duration.
+/// An invalid duration string.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("duration {text:?} is not valid: {rule}")]
 pub struct InvalidDuration {
@@ -60,7 +60,7 @@ impl GoDuration {
         self.nanoseconds.div_ceil(1_000_000)
     }
 
-    /// Says whether the duration is zero, however it is spelled.
+    /// Returns whether the duration is zero, however it is spelled.
     pub fn is_zero(&self) -> bool {
         self.nanoseconds == 0
     }

@@ -70,8 +70,7 @@ pub struct GitBranchSpec {
     pub allowed_git_targets: Option<Vec<BranchWriterGrant>>,
 }
 
-/// Git's own rules for the name of a branch, so that a name it would refuse is refused here, with a
-/// sentence, before anything waits for it.
+/// Adds Git's rules for branch names, so that an invalid name is rejected at admission with a clear message.
 fn branch_name() -> Rule {
     Rule::new(
         concat!(

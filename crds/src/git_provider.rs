@@ -82,7 +82,7 @@ fn forbid_message(schema: &mut Schema) {
             "x-kubernetes-preserve-unknown-fields": true,
         }),
         Rule::new("!has(self.message)")
-            .message("commit messages are set where the folder is: use spec.commit.message of the GitTarget")
+            .message("commit messages are configured per folder: use spec.commit.message of the GitTarget")
             .field_path(".message"),
     );
 }

@@ -160,16 +160,16 @@ fn path_rules() -> [Rule; 4] {
     [
         schema::immutable("path"),
         Rule::new("!self.startsWith('/') && !self.endsWith('/')").message(
-            "path is relative to the repository and has no slash at either end; . is its root",
+            "path is relative to the repository and must not start or end with a slash; . is its root",
         ),
         Rule::new(r"self == '.' || !self.matches('(^|/)\\.{1,2}(/|$)|//')")
-            .message("path has no empty, '.' or '..' part; . alone is the root of the repository"),
+            .message("path must not have an empty, '.' or '..' segment; . alone is the root of the repository"),
         Rule::new(r"!self.matches('[\\x00-\\x1f\\x7f\\\\]')")
-            .message("path has no backslash and no control character"),
+            .message("path must not contain a backslash or a control character"),
     ]
 }
 
-/// Refuses what belongs to the GitBranch, by name.
+/// Rejects the fields that belong to the GitBranch.
 fn forbid_branch_fields(schema: &mut Schema) {
     for (field, shape) in [
         ("gitProviderRef", reference_shape()),

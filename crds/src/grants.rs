@@ -20,11 +20,11 @@ use crate::words::words;
     Rule::new("self.from != 'Names' || has(self.names)")
         .message("from: Names needs names").field_path(".names"),
     Rule::new("!has(self.names) || self.from == 'Names'")
-        .message("names goes only with from: Names").field_path(".names"),
+        .message("names is only allowed with from: Names").field_path(".names"),
     Rule::new("self.from != 'Selector' || has(self.selector)")
         .message("from: Selector needs a selector").field_path(".selector"),
     Rule::new("!has(self.selector) || self.from == 'Selector'")
-        .message("selector goes only with from: Selector").field_path(".selector"),
+        .message("selector is only allowed with from: Selector").field_path(".selector"),
 ]))]
 pub struct ConsumerNamespaces {
     /// Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that
@@ -182,9 +182,9 @@ entry!(BranchPattern, 255, branch_pattern_rules());
 fn consumer_name_rules() -> [Rule; 3] {
     [
         Rule::new("self != '*'")
-            .message("names holds exact names: write from: All to admit every namespace"),
+            .message("names must contain exact names: write from: All to admit every namespace"),
         no_variables(
-            "names holds exact names: a variable would admit every consumer; write from: All for that, \
+            "names must contain exact names: a variable would admit every consumer; write from: All for that, \
              or from: Same for this object's own namespace",
         ),
         Rule::new(
@@ -194,18 +194,18 @@ fn consumer_name_rules() -> [Rule; 3] {
     ]
 }
 
-/// A namespace of another place, which may be named after the consumer's own.
+/// Rules for a source or applier namespace, which may be `{consumer.namespace}`.
 fn scoped_namespace_rules() -> [Rule; 2] {
     [
         Rule::new("!self.contains('{') || self == '{consumer.namespace}'")
-            .message("the only variable here is {consumer.namespace}, and it stands alone"),
+            .message("the only variable here is {consumer.namespace}, and it must be the whole value"),
         namespace_or_star(),
     ]
 }
 
 fn request_namespace_rules() -> [Rule; 2] {
     [
-        no_variables("a namespace here is written out: variables are not replaced"),
+        no_variables("the namespace must be a literal name: variables are not replaced"),
         namespace_or_star(),
     ]
 }
@@ -251,10 +251,10 @@ fn branch_pattern_rules() -> [Rule; 6] {
             .message(Message::Expression(unknown_variable.to_owned())),
         Rule::new(r"!self.matches('(^|\\})[^{]*\\}')").message("a closing brace without a variable"),
         Rule::new(r"!self.matches('[^/]\\{|\\}[^/]')").message(
-            "a variable is a whole path segment: at the start or after a slash, and at the end or before one",
+            "a variable must be a whole path segment: at the start or after a slash, and at the end or before one",
         ),
         Rule::new("!self.contains('{consumer.name}') || self.contains('{consumer.namespace}')").message(
-            "{consumer.name} needs {consumer.namespace} in the same pattern: a name alone bounds nothing",
+            "{consumer.name} needs {consumer.namespace} in the same pattern: a name alone is not unique across namespaces",
         ),
         Rule::new(r"!self.matches('[?\\[\\\\]')")
             .message("* is the only wildcard: no ?, no character classes, no escapes"),

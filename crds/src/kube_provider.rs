@@ -44,7 +44,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     schema::immutable_optional("secretRef"),
     schema::immutable_optional("inCluster"),
     Rule::new("!has(self.client) || !has(self.inCluster)")
-        .message("client cannot be set beside inCluster: the operator's own client is shared")
+        .message("client cannot be set together with inCluster: the operator's own client is shared")
         .field_path(".client"),
     Rule::new("!has(self.inCluster) || !has(self.commitRequests) || self.commitRequests == 'Ignore'")
         .message("an inCluster provider takes only Ignore: the requests of the operator's own cluster are always served")

@@ -1,4 +1,4 @@
-//! What the schemas share: rules that recur, the conditions list, and the last touches before printing.
+//! Shared schema helpers: common CEL rules, the conditions list, and post-processing.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSONSchemaProps,
@@ -14,17 +14,16 @@ use crate::duration;
 /// The schema keyword that holds CEL rules.
 const RULES: &str = "x-kubernetes-validations";
 
-/// Says that a required field never changes.
+/// Makes a required field immutable.
 pub(crate) fn immutable(field: &str) -> Rule {
     Rule::new("self == oldSelf").message(Message::Message(format!(
         "{field} is immutable: delete this object and create a new one"
     )))
 }
 
-/// Says that an optional field never changes, comes or goes.
+/// Makes an optional field immutable, including its presence.
 ///
-/// The rule belongs to the parent: a rule on the field itself does not run when the field is added or
-/// removed.
+/// The rule belongs to the parent: a rule on the field itself does not run when the field is added or removed.
 pub(crate) fn immutable_optional(field: &str) -> Rule {
     let same_presence = format!("has(self.{field}) == has(oldSelf.{field})");
     let same_value = format!("(!has(self.{field}) || self.{field} == oldSelf.{field})");
@@ -41,7 +40,7 @@ pub(crate) fn at_most(limit: &str) -> Rule {
         .message(Message::Message(format!("must be at most {limit}")))
 }
 
-/// Says that a window's silence cannot be longer than the window, for the struct that holds both timers.
+/// Requires `idleTimeout` to be at most `maxDuration`, on the struct that has both.
 pub(crate) fn idle_within_max() -> Rule {
     let both = "has(self.idleTimeout) && has(self.maxDuration)";
     let readable = format!(
@@ -56,8 +55,8 @@ pub(crate) fn idle_within_max() -> Rule {
     .field_path(".idleTimeout")
 }
 
-/// Makes a rule about one duration that stays silent when the text is no duration: the grammar has its own
-/// error, and a failed conversion beside it would only confuse.
+/// Builds a rule that passes if the string is not a duration: the pattern already reports that, and a second error
+/// would confuse.
 pub(crate) fn duration_rule(operand: &str, rule: &str) -> Rule {
     Rule::new(format!("!{} || {rule}", is_duration(operand)))
 }
@@ -66,7 +65,7 @@ fn is_duration(operand: &str) -> String {
     format!("{operand}.matches(r'{}')", duration::PATTERN)
 }
 
-/// Declares a field that belongs elsewhere, so that setting it is refused with a sentence.
+/// Declares a field that belongs elsewhere, so that setting it is rejected with a clear message.
 ///
 /// Without the declaration the API server would drop the field before any rule could see it.
 pub(crate) fn forbid(schema: &mut Schema, field: &str, shape: Value, rule: Rule) {
@@ -157,10 +156,10 @@ fn tidy(schema: &JSONSchemaProps) -> JSONSchemaProps {
     serde_json::from_value(value).expect("because only keywords and descriptions were changed")
 }
 
-/// Takes out what the derive adds and Kubernetes must not see.
+/// Removes the keywords that the derive adds and Kubernetes must not see.
 ///
-/// `nullable` above all: with it an explicit `null` would be kept instead of being dropped before
-/// defaulting, and an optional list would have a third state that no rule speaks about.
+/// With `nullable`, an explicit `null` would be kept instead of being dropped before defaulting, and an optional list
+/// would have a third state that no rule covers.
 fn tidy_value(schema: &mut Value) {
     let Value::Object(schema) = schema else {
         return;
@@ -179,7 +178,7 @@ fn tidy_value(schema: &mut Value) {
     }
 }
 
-/// Tells the default in the description as well: `kubectl explain` prints the one and not the other.
+/// Appends the default to the description, because `kubectl explain` prints only the description.
 fn append_default(schema: &mut Map<String, Value>) {
     let Some(default) = schema.get("default") else {
         return;

@@ -1,9 +1,9 @@
 //! String enums: the Rust type, its serialized form and its schema from one declaration.
 
-/// Declares an enum whose variants are spelled by one word each.
+/// Declares an enum whose variants serialize as strings.
 ///
-/// The schema is a plain string with an `enum`, the only form that `kubectl explain` prints and that
-/// stays structural when the field is optional.
+/// The schema is a plain string with an `enum`, the only form that `kubectl explain` prints and that stays structural
+/// when the field is optional.
 macro_rules! words {
     (
         $(#[$doc:meta])*
@@ -38,7 +38,7 @@ macro_rules! words {
                 }
             }
 
-            /// Finds the variant that is written like this.
+            /// Parses a variant from its serialized form.
             pub fn from_word(word: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|known| known.as_str() == word)
             }

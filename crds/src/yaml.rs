@@ -1,4 +1,4 @@
-//! The one place of this crate that knows a YAML library.
+//! YAML input and output; the only user of the YAML library in this crate.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use serde::de::Deserialize;
@@ -8,16 +8,17 @@ use serde_json::Value;
 const HEADER: &str =
     "# Generated from the Rust types in crds/src by `cargo xtask generate`; do not edit.\n";
 
-/// Prints a CRD, always in the same bytes.
+/// Serializes a CRD deterministically.
 pub fn print(crd: &CustomResourceDefinition) -> String {
     let body = serde_yaml::to_string(crd).expect("because a CRD is plain data with string keys");
     format!("{HEADER}---\n{body}")
 }
 
-/// Reads every document of a YAML text; an empty document is left out.
+/// Parses every non-empty document of a YAML string.
 ///
 /// # Errors
-/// Returns what the YAML library says about the first document that it cannot read.
+///
+/// Returns the parser's error for the first invalid document.
 pub fn documents(text: &str) -> Result<Vec<Value>, InvalidYaml> {
     let mut documents = Vec::new();
     for document in serde_yaml::Deserializer::from_str(text) {
@@ -29,7 +30,7 @@ pub fn documents(text: &str) -> Result<Vec<Value>, InvalidYaml> {
     Ok(documents)
 }
 
-/// A text that is no YAML.
+/// A YAML parse error.
 #[derive(Debug, thiserror::Error)]
 #[error("not valid YAML")]
 pub struct InvalidYaml(#[source] serde_yaml::Error);

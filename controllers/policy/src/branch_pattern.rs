@@ -46,7 +46,7 @@ pub enum InvalidPattern {
     },
     /// A variable is not a whole path segment, so it could match another namespace's branches.
     #[error(
-        "branch pattern {pattern} holds {variable} beside other characters; a variable must be a whole \
+        "branch pattern {pattern} has {variable} next to other characters; a variable must be a whole \
          path segment"
     )]
     NotWholeSegment {
@@ -57,15 +57,14 @@ pub enum InvalidPattern {
     },
     /// `{consumer.name}` without `{consumer.namespace}`. Anyone can choose a name, so it restricts nothing.
     #[error(
-        "branch pattern {pattern} needs {{consumer.namespace}} beside {{consumer.name}}; a name alone \
-         bounds nothing"
+        "branch pattern {pattern} needs {{consumer.namespace}} as well as {{consumer.name}}; a name alone is not unique across namespaces"
     )]
     NameWithoutNamespace {
         /// The pattern as it was written.
         pattern: String,
     },
     /// `?`, classes and escapes of other pattern languages.
-    #[error("branch pattern {pattern} holds {character:?}; the only wildcard is *")]
+    #[error("branch pattern {pattern} contains {character:?}; the only wildcard is *")]
     OtherWildcard {
         /// The pattern as it was written.
         pattern: String,
@@ -309,13 +308,13 @@ mod tests {
             ),
             (
                 "teams/{consumer.namespace}*",
-                "branch pattern teams/{consumer.namespace}* holds {consumer.namespace} beside other \
+                "branch pattern teams/{consumer.namespace}* has {consumer.namespace} next to other \
                  characters; a variable must be a whole path segment",
             ),
             (
                 "env/{consumer.name}",
-                "branch pattern env/{consumer.name} needs {consumer.namespace} beside {consumer.name}; \
-                 a name alone bounds nothing",
+                "branch pattern env/{consumer.name} needs {consumer.namespace} as well as {consumer.name}; \
+                 a name alone is not unique across namespaces",
             ),
             (
                 "a}b",

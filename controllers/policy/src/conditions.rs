@@ -169,7 +169,7 @@ impl ConditionSet {
     ) {
         debug_assert!(
             self.shown.iter().all(|statement| statement.type_ != type_),
-            "condition {type_} is stated twice"
+            "condition {type_} is set twice"
         );
         let explanation = explanation(reason.into(), message.into());
         self.shown.push(Statement {
@@ -256,7 +256,7 @@ impl Statement {
 }
 
 fn explanation(reason: Cow<'static, str>, mut message: String) -> Explanation {
-    debug_assert!(is_reason(&reason), "{reason:?} is no condition reason");
+    debug_assert!(is_reason(&reason), "{reason:?} is not a valid condition reason");
     if message.len() > LONGEST_MESSAGE {
         let mut end = LONGEST_MESSAGE;
         while !message.is_char_boundary(end) {

@@ -141,7 +141,7 @@ impl TargetReadiness {
             SourceGate::Reachable => (
                 Verdict::Met,
                 "SourceClusterReachable",
-                "the source cluster answers",
+                "the source cluster is reachable",
             ),
             SourceGate::Unreachable { message } => (
                 Verdict::Progressing,
@@ -261,7 +261,7 @@ impl TargetReadiness {
                 Verdict::Progressing,
                 "BranchIntakePaused",
                 format!(
-                    "{running} of {tracked} watches run and wait: the branch takes no changes in"
+                    "{running} of {tracked} watches are running but paused: the branch is not accepting changes"
                 ),
             ),
             StreamGate::Streams {
@@ -277,7 +277,7 @@ impl TargetReadiness {
             StreamGate::Streams { tracked, .. } => (
                 Verdict::Met,
                 "AllStreamsReady",
-                format!("all {tracked} watches run"),
+                format!("all {tracked} watches are running"),
             ),
         };
         set.gate("StreamsRunning", verdict, reason, message);
@@ -378,7 +378,7 @@ impl ReadyGate {
                 type_,
                 Verdict::Unknown,
                 "NotChecked",
-                format!("the {kind} is not looked at while the configuration is not valid"),
+                format!("the {kind} is not checked while the configuration is not valid"),
             ),
         }
     }
@@ -412,7 +412,7 @@ impl FirstReplay {
                 format!("first replay: {settled} of {collections} collections are committed")
             }
             Self::Pushing => {
-                "first replay: everything is committed and waits for its push".to_owned()
+                "first replay: everything is committed and waiting to be pushed".to_owned()
             }
         };
         set.contribute(Verdict::Progressing, PROGRESSING, message);

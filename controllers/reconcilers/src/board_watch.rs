@@ -1,4 +1,4 @@
-//! Wakes the objects whose actor published something that their status repeats.
+//! Queues a reconcile when an actor publishes state that appears in an object's status.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,31 +19,30 @@ use tokio_util::sync::CancellationToken;
 use crate::place::NamespacedName;
 use crate::routes::{Wake, Wakes};
 
-/// How long a change on the board may wait for others, so that a busy branch costs one status a second.
+/// Debounce for board changes, so that a busy branch costs one status update a second.
 const DEBOUNCE: Duration = Duration::from_secs(1);
 
-/// How long a change may wait that only says how many edits wait to be published, while some do before and after it.
+/// Debounce for a change that only moves the number of pending edits between two non-zero values.
 const COUNTS_DEBOUNCE: Duration = Duration::from_secs(5);
 
-/// How long a change may wait that can make an object Ready.
+/// Debounce for a change that can make an object Ready.
 const READY_DEBOUNCE: Duration = Duration::from_millis(5);
 
-/// Whom to wake, and how long each may wait.
+/// The objects to reconcile, each with its maximum delay.
 type WakesWithin = BTreeMap<Wake, Duration>;
 
-/// How long a busy view is not looked at again, so that a branch that changes with every edit is looked at a few times in
-/// the time for which its wake is gathered.
+/// Pause between reads of a busy view, so that it is read only a few times per debounce period.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// After how many changes in a row a view is busy. One edit makes fewer, and waking from a pause costs more than to look at
-/// them all.
+/// Consecutive changes after which a view counts as busy. One edit causes fewer, and for those a pause would cost more
+/// than reading them all.
 const BUSY_AFTER: u32 = 8;
 
 /// How often a view has changed since it was last quiet.
 #[derive(Debug, Clone, Copy, Default)]
 struct Streak(u32);
 
-/// One reader that has been waited for.
+/// The result of waiting on one reader.
 enum Changed {
     Branch(GitBranchKey, Reader<BranchView>, Streak),
     Source(KubeProviderKey, Reader<SourceView>, Streak),
@@ -126,7 +125,7 @@ fn wait_for_source(
     })
 }
 
-/// Waits until a view is worth another look; `None` once its publisher is gone.
+/// Waits for the next change of a view; `None` once its publisher is gone.
 async fn next_change<T>(reader: &mut Reader<T>, Streak(changes): Streak) -> Option<Streak> {
     let since = Instant::now();
     if changes >= BUSY_AFTER {
@@ -141,7 +140,7 @@ async fn next_change<T>(reader: &mut Reader<T>, Streak(changes): Streak) -> Opti
     is_live.then_some(Streak(before.saturating_add(1)))
 }
 
-/// What was last seen of every actor, to tell which objects a change is about.
+/// The last seen view of every actor, used to find the objects that a change affects.
 #[derive(Default)]
 struct Seen {
     branches: BTreeMap<GitBranchKey, Arc<BranchView>>,
@@ -149,7 +148,7 @@ struct Seen {
 }
 
 impl Seen {
-    /// Actors that came or went concern everybody on them, and a view may have moved while nobody waited.
+    /// An actor that starts or stops affects all of its objects, and a view may have changed while it was not watched.
     fn take_directory(&mut self, directory: &Directory) -> WakesWithin {
         let mut wakes = WakesWithin::new();
         let gone: Vec<_> = self
@@ -195,7 +194,7 @@ impl Seen {
     }
 }
 
-/// Says whom a new view of a branch concerns: open windows and queues concern no status.
+/// Returns the objects that a new branch view affects. Open windows and queues appear in no status.
 fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchView) -> WakesWithin {
     let mut wakes = WakesWithin::new();
     if let Some(within) = before.map_or(Some(READY_DEBOUNCE), |before| status_due(before, now)) {
@@ -207,7 +206,7 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
     for (key, view) in &now.targets {
         let old = before.and_then(|before| before.get(key));
         if old.is_some_and(|old| old.last_commit != view.last_commit) {
-            // A push ends what there was to gather, and pushes keep their distance by themselves.
+            // After a push there is nothing left to batch, and pushes are already rate limited.
             wakes.insert(target(key), Duration::ZERO);
         } else if is_mirrored(view)
             && !old.is_some_and(|old| is_mirrored(old) && old.collections == view.collections)
@@ -222,7 +221,7 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
     wakes
 }
 
-/// Says how soon the status of a GitBranch has to follow its view, if at all.
+/// Returns how soon the status of a GitBranch must be updated, if at all.
 fn status_due(before: &BranchView, now: &BranchView) -> Option<Duration> {
     if before.base.is_none() && now.base.is_some() {
         return Some(READY_DEBOUNCE);
@@ -232,7 +231,8 @@ fn status_due(before: &BranchView, now: &BranchView) -> Option<Duration> {
     }
     match (&before.base, &now.base) {
         (before, now) if before == now => None,
-        // The proof before either went out, so that the floor keeps this one back, or waits for a look that takes both.
+        // The previous observation was either published, so the rate limit delays this one, or awaits a reconcile that
+        // covers both.
         (Some(before), Some(now)) => {
             let passed = now.proved_at.saturating_sub(before.proved_at);
             Some(Duration::from_millis(FLOOR.saturating_sub(passed)).max(DEBOUNCE))
@@ -241,14 +241,14 @@ fn status_due(before: &BranchView, now: &BranchView) -> Option<Duration> {
     }
 }
 
-/// Says whether the folder is accepted and every first snapshot that has arrived is pushed.
+/// Returns whether the folder is accepted and every first snapshot that has arrived is pushed.
 fn is_mirrored(view: &TargetView) -> bool {
     view.folder == FolderState::Accepted
         && !view.collections.is_empty()
         && view.first_replay_published(view.collections.keys())
 }
 
-/// Says whether a branch writer is on its way to the first push of a target.
+/// Returns whether a branch writer is on its way to the first push of a target.
 fn is_starting(view: &BranchView) -> bool {
     let is_due = |target: &TargetView| {
         !is_mirrored(target) && !matches!(target.folder, FolderState::Refused(_))
@@ -286,7 +286,7 @@ fn soon(wake: Wake) -> (Wake, Duration) {
     (wake, DEBOUNCE)
 }
 
-/// Says whom a new view of a source concerns.
+/// Returns the objects that a new source view affects.
 fn source_wakes(before: Option<&SourceView>, now: &SourceView) -> WakesWithin {
     let mut wakes = WakesWithin::new();
     let all = before.is_none_or(|before| before.api != now.api);

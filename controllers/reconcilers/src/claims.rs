@@ -1,4 +1,4 @@
-//! The desk at which GitBranches claim their branch: one owner of the registry, asked by message.
+//! The actor that owns the registry of branch claims.
 
 use std::time::Duration;
 
@@ -11,42 +11,41 @@ use crate::failure::Failure;
 use crate::place::NamespacedName;
 use crate::routes::{Wake, Wakes};
 
-/// How many questions may wait.
 const INBOX_CAPACITY: usize = 32;
 
-/// Asks the desk. Cheap to clone.
+/// Handle to the claim registry. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct ClaimRegistry {
     questions: mpsc::Sender<(ClaimRequest, oneshot::Sender<ClaimState>)>,
 }
 
-/// What a GitBranch wants of its claim.
+/// A request about a GitBranch's claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ClaimRequest {
-    /// It is admitted and proved: enter it, or ask again.
+    /// The GitBranch is admitted and its credential verified: register or renew the claim.
     Offer(Box<Candidate>),
-    /// It is not admitted any more, or going away.
+    /// The GitBranch is no longer admitted, or is being deleted.
     Withdraw(GitBranchKey),
     /// Its writer has drained.
     Released(GitBranchKey),
-    /// Nothing: tell where it stands.
+    /// Return the state of the claim without changing it.
     Show(GitBranchKey),
 }
 
-/// The end that the desk reads.
+/// The receiving end of the registry's inbox.
 #[derive(Debug)]
 pub(crate) struct ClaimRequests(mpsc::Receiver<(ClaimRequest, oneshot::Sender<ClaimState>)>);
 
-/// Creates the two ends of the desk.
+/// Creates the handle and the inbox of the registry.
 pub(crate) fn registry() -> (ClaimRegistry, ClaimRequests) {
     let (questions, receiver) = mpsc::channel(INBOX_CAPACITY);
     (ClaimRegistry { questions }, ClaimRequests(receiver))
 }
 
 impl ClaimRegistry {
-    /// Asks, and returns where the GitBranch stands afterwards.
+    /// Sends a request and returns the resulting state of the claim.
     pub(crate) async fn ask(&self, question: ClaimRequest) -> Result<ClaimState, Failure> {
-        let stopped = || Failure::Stopped("the claim desk");
+        let stopped = || Failure::Stopped("the claim registry");
         let (answer, answered) = oneshot::channel();
         self.questions
             .send((question, answer))
@@ -56,7 +55,7 @@ impl ClaimRegistry {
     }
 }
 
-/// Answers questions until the token is cancelled, and wakes everybody else whom an answer concerns.
+/// Serves requests until cancelled, and wakes the other GitBranches that a result affects.
 pub(crate) async fn serve(mut questions: ClaimRequests, wakes: Wakes, shutdown: CancellationToken) {
     let mut claims = BranchClaims::default();
     loop {
@@ -72,7 +71,7 @@ pub(crate) async fn serve(mut questions: ClaimRequests, wakes: Wakes, shutdown: 
         let mut concerned = claims.rivals_of(&key);
         let state = decide(&mut claims, question);
         concerned.extend(claims.rivals_of(&key));
-        // A question whose asker is gone was still a question: the claim stands as it was decided.
+        // The decision applies even if the caller is gone.
         let _gone = answer.send(state.clone());
         if state != before {
             for rival in &concerned {

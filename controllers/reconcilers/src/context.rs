@@ -1,4 +1,4 @@
-//! What every reconciler is given: readers, handles and settings.
+//! Shared state of the reconcilers: stores, handles and settings.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::routes::Wakes;
 use crate::settings::Settings;
 use crate::watch_rule::Rule;
 
-/// Everything around the reconcilers.
+/// The dependencies of every reconciler.
 pub(crate) struct Context {
     pub(crate) client: Client,
     pub(crate) stores: Stores,
@@ -39,7 +39,7 @@ pub(crate) struct Context {
     pub(crate) settings: Settings,
     pub(crate) fingerprint_key: FingerprintKeys,
     pub(crate) clock: Arc<dyn branch::Clock>,
-    /// Bounds how many reconcilers ask one Git host at once.
+    /// Limits concurrent checks per Git host.
     pub(crate) asking: HostLimiter,
 }
 
@@ -57,7 +57,7 @@ pub(crate) struct Stores {
 }
 
 impl Context {
-    /// Returns the time for people and for comparing with what the API server wrote.
+    /// Returns the wall-clock time, for messages and for comparing with API server timestamps.
     pub(crate) fn wall(&self) -> Millis {
         self.clock.now().wall
     }
@@ -70,15 +70,14 @@ impl Context {
         Api::namespaced(self.client.clone(), place.namespace.as_str())
     }
 
-    /// Reads a Secret. Secrets are not watched, so that no value of them is kept.
+    /// Reads a Secret. Secrets are not watched, so their values are never cached.
     pub(crate) async fn secret(&self, place: &NamespacedName) -> Result<Option<Secret>, Failure> {
         let api: Api<Secret> = self.api(place);
         api.get_opt(place.name.as_str())
             .await
-            .map_err(Failure::api("for a Secret"))
+            .map_err(Failure::api("a request for a Secret"))
     }
 
-    /// Reads a ConfigMap.
     pub(crate) async fn config_map(
         &self,
         place: &NamespacedName,
@@ -86,7 +85,7 @@ impl Context {
         let api: Api<ConfigMap> = self.api(place);
         api.get_opt(place.name.as_str())
             .await
-            .map_err(Failure::api("for a ConfigMap"))
+            .map_err(Failure::api("a request for a ConfigMap"))
     }
 }
 
@@ -133,7 +132,7 @@ impl Stores {
     }
 }
 
-/// Returns where the objects are.
+/// Returns the namespaced names of the objects.
 pub(crate) fn places<K: ResourceExt>(objects: Vec<Arc<K>>) -> Vec<NamespacedName> {
     objects
         .iter()
@@ -162,7 +161,7 @@ pub(crate) fn kube_provider_of(target: &GitTarget) -> Option<NamespacedName> {
     NamespacedName::named(reference.namespace_or(&own), &reference.name)
 }
 
-/// Returns the value of the annotation that asks for a fresh look, when it was not acted on yet.
+/// Returns the value of the reconcile request annotation, if it has not been handled yet.
 pub(crate) fn fresh_request(object: &impl ResourceExt, handled: Option<&str>) -> Option<String> {
     let requested = object.annotations().get(crds::REQUESTED_AT)?;
     (handled != Some(requested.as_str())).then(|| requested.clone())

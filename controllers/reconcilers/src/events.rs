@@ -1,9 +1,8 @@
-//! Events: one for each commit, each refusal, each flip of `Ready` and each new failure in it.
+//! Kubernetes Events for each commit, refusal, change of `Ready` and new failure in it.
 //!
-//! They are a courtesy to whoever runs `kubectl describe`: when too many wait, or the API server does not take
-//! one, it is dropped and counted. Conditions and metrics are what counts. What branch writers report waits in
-//! their own queue and is worded when its turn has come, so that a burst of commits does not push out what
-//! reconcilers say.
+//! Events are best effort: if the queue is full or the API server rejects one, it is dropped and counted. Conditions
+//! and metrics are authoritative. Reports of branch writers have their own queue and are formatted when dequeued, so a
+//! burst of commits cannot displace the Events of reconcilers.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -26,30 +25,30 @@ use crate::convert::conditions;
 use crate::metrics::{Dropped, DroppedEvents};
 use crate::place::NamespacedName;
 
-/// How many Events of reconcilers may wait to be written.
+/// Capacity of the queue for Events of reconcilers.
 const ROOM: usize = 1024;
-/// How long one Event may take, so that a server that does not answer does not hold up the others.
+/// Timeout for writing one Event, so that one stuck request does not block the others.
 const ONE_WRITE: Duration = Duration::from_secs(10);
-/// How long what still waits may take when the process stops.
+/// Timeout for flushing the queues at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
-/// How many Events are remembered, so that a repeated one is counted instead of written anew.
+/// Number of recent Events kept, so that a repeat increments a count instead of creating an Event.
 const REMEMBERED: usize = 256;
 /// The longest message that is written; the API server takes 1024 bytes.
 const LONGEST_MESSAGE: usize = 1000;
-/// Who reports.
+/// The reporting component.
 const COMPONENT: &str = "gitops-reverser";
 
-/// What people should hear about one object.
+/// An Event that has not been written yet.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct PendingEvent {
     pub(crate) about: ObjectReference,
-    /// Whether somebody should look.
+    /// Whether the type is `Warning`.
     pub(crate) warning: bool,
     pub(crate) reason: String,
     pub(crate) message: String,
 }
 
-/// Sends news. Cheap to clone.
+/// Handle that queues Events. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct EventRecorder {
     news: mpsc::Sender<PendingEvent>,
@@ -57,17 +56,17 @@ pub(crate) struct EventRecorder {
 }
 
 impl EventRecorder {
-    /// Creates a herald and the end that an [`EventWriter`] reads.
+    /// Creates a recorder and the queue that an [`EventWriter`] reads.
     pub(crate) fn new(dropped: DroppedEvents) -> (Self, mpsc::Receiver<PendingEvent>) {
         let (news, receiver) = mpsc::channel(ROOM);
         (Self { news, dropped }, receiver)
     }
 
-    /// Sends news without waiting; too many at once are dropped and counted.
+    /// Queues an Event without blocking. If the queue is full, the Event is dropped and counted.
     pub(crate) fn emit(&self, news: PendingEvent) {
         if let Err(error) = self.news.try_send(news) {
             self.dropped.note(Dropped::TooManyWait);
-            tracing::debug!(%error, "an Event is dropped");
+            tracing::debug!(%error, "dropped an Event");
         }
     }
 
@@ -110,7 +109,8 @@ fn news_of_ready<K: Resource<DynamicType = ()>>(
     })
 }
 
-/// Says whether `Ready` reports a failure, as opposed to progress or a wait for another object, which reports its own.
+/// Returns whether `Ready` reports a failure, as opposed to progress or a wait for another object, which reports its
+/// own.
 fn is_failure(now: &Condition, before: Option<&Condition>) -> bool {
     match Reason::from_word(&now.reason) {
         _ if now.status == "True" => false,
@@ -141,7 +141,7 @@ fn is_failure(now: &Condition, before: Option<&Condition>) -> bool {
     }
 }
 
-/// Words what a branch writer, or who removes what one left, reports.
+/// Builds the Event for a report from a branch writer or from the cleanup after one.
 pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> PendingEvent {
     match occurrence {
         Occurrence::Published {
@@ -204,8 +204,7 @@ pub(crate) fn news_of(occurrence: &Occurrence, about: ObjectReference) -> Pendin
             warning: true,
             reason: "WritesDropped".to_owned(),
             message: format!(
-                "{count} accepted changes were not published before the GitBranch went; the cluster still holds what \
-                 they say, and a target on another GitBranch mirrors it again, without their authors"
+                "{count} accepted changes were not published before the GitBranch was deleted; they are still in the cluster, and a target on another GitBranch will mirror them again, without their authors"
             ),
         },
     }
@@ -223,24 +222,24 @@ fn branch_reference(branch: &GitBranchKey, uid: &Uid) -> ObjectReference {
     }
 }
 
-/// Writes Events.
+/// Writes queued Events to the API server.
 pub(crate) struct EventWriter {
     pub(crate) client: Client,
     /// The name of this process.
     pub(crate) instance: String,
-    /// The GitTargets, to say whom an occurrence is about.
+    /// The GitTargets, to find the object that an occurrence refers to.
     pub(crate) git_targets: Store<GitTarget>,
-    /// What reconcilers say.
+    /// Events from reconcilers.
     pub(crate) news: mpsc::Receiver<PendingEvent>,
-    /// What branch writers report.
+    /// Reports from branch writers.
     pub(crate) occurrences: mpsc::Receiver<Occurrence>,
     pub(crate) dropped: DroppedEvents,
-    /// What was written last: the Event's name and how often it was counted.
+    /// Recently written Events, with their names and counts.
     pub(crate) written: VecDeque<(PendingEvent, String, i32)>,
 }
 
 impl EventWriter {
-    /// Writes until the token is cancelled, and then what still waits, for a few seconds.
+    /// Writes Events until cancelled, then flushes the queues for a few seconds.
     pub(crate) async fn run(mut self, shutdown: CancellationToken) {
         let mut reported = true;
         loop {
@@ -262,7 +261,7 @@ impl EventWriter {
             }
         };
         if tokio::time::timeout(FLUSH_TIMEOUT, last).await.is_err() {
-            tracing::warn!("ending with Events that are not written");
+            tracing::warn!("shutting down with unwritten Events");
         }
     }
 
@@ -278,7 +277,7 @@ impl EventWriter {
         None
     }
 
-    /// Nobody hears about a GitTarget that is gone.
+    /// Events about a deleted GitTarget are dropped.
     fn word(&self, occurrence: &Occurrence) -> Option<PendingEvent> {
         let target = match occurrence {
             Occurrence::Published { target, .. }
@@ -310,7 +309,7 @@ impl EventWriter {
             }
             Err(error) => {
                 self.dropped.note(Dropped::NotTaken);
-                tracing::debug!(%error, "an Event cannot be written");
+                tracing::debug!(%error, "cannot write an Event");
             }
         }
     }
@@ -334,7 +333,7 @@ impl EventWriter {
     }
 }
 
-/// All that is read of the answer to a new Event.
+/// The only part of the create response that is parsed.
 #[derive(Deserialize)]
 struct Created {
     metadata: Named,

@@ -1,30 +1,30 @@
-//! What can go wrong while an object is reconciled.
+//! Reconcile errors.
 
-/// The world did not cooperate; the object is looked at again soon.
+/// A reconcile error. The object is retried with backoff.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// The API server of the control cluster did not do what it was asked for.
-    #[error("the API server did not answer {asked}")]
+    /// A request to the control cluster's API server failed.
+    #[error("API server error on {asked}")]
     Api {
-        /// What it was asked for.
+        /// Description of the request.
         asked: &'static str,
-        /// What it said.
+        /// The client's error.
         #[source]
         source: Box<kube::Error>,
     },
-    /// The fleet has ended, because the process stops.
+    /// The fleet has stopped because the process is shutting down.
     #[error(transparent)]
     FleetGone(#[from] fleet::FleetGone),
     /// A status cannot be written as JSON.
     #[error("the status cannot be written as JSON")]
     Json(#[from] serde_json::Error),
-    /// A part of this crate has ended, because the process stops.
-    #[error("{0} has ended because the process stops")]
+    /// A task of this crate has stopped because the process is shutting down.
+    #[error("{0} has stopped because the process is shutting down")]
     Stopped(&'static str),
 }
 
 impl Failure {
-    /// Says whether the API server answered that the operator may not.
+    /// Returns whether the API server answered Forbidden.
     pub(crate) fn is_forbidden(&self) -> bool {
         match self {
             Self::Api { source, .. } => {

@@ -1,7 +1,7 @@
-//! The key of the fingerprints in sealed files: 32 random bytes in a Secret of the operator's namespace.
+//! The fingerprint key for encrypted files: 32 random bytes in a Secret in the operator's namespace.
 //!
-//! A fingerprint tells without a private key whether a file still holds what is wanted. Another key makes every
-//! fingerprint unknown, and each sealed file that no private key opens is then written once more.
+//! A fingerprint shows, without a private key, whether a file is up to date. A new key invalidates every fingerprint,
+//! so each encrypted file that the operator cannot decrypt is rewritten once.
 
 use std::collections::BTreeMap;
 
@@ -21,18 +21,18 @@ const SECRET: &str = "gitops-reverser-fingerprint-key";
 /// The entry that holds the key.
 const ENTRY: &str = "fingerprint.key";
 
-/// Reads the key once for the life of the process, and makes it where there is none.
+/// Reads the key once per process, and generates it if it is missing.
 #[derive(Debug, Default)]
 pub(crate) struct FingerprintKeys {
     key: OnceCell<FingerprintKey>,
 }
 
-/// Why there is no key.
+/// Why the key is unavailable.
 #[derive(Debug)]
 pub(crate) enum KeyError {
-    /// A person has to change something.
+    /// Needs user action.
     Unusable(String),
-    /// The API server did not answer; it is asked again.
+    /// The API request failed and will be retried.
     Api(Failure),
 }
 
@@ -86,7 +86,7 @@ fn read(secret: &Secret, namespace: &Namespace) -> Result<FingerprintKey, KeyErr
     let key = bytes.and_then(|bytes| FingerprintKey::new(&bytes.0));
     key.ok_or_else(|| {
         KeyError::Unusable(format!(
-            "Secret {namespace}/{SECRET} has no entry {ENTRY} of {} bytes; delete the Secret, and it is made anew",
+            "Secret {namespace}/{SECRET} has no entry {ENTRY} of {} bytes; delete the Secret, and it will be recreated",
             FingerprintKey::BYTES
         ))
     })
@@ -96,11 +96,11 @@ fn failed(namespace: &Namespace) -> impl Fn(kube::Error) -> KeyError {
     move |error| match error {
         kube::Error::Api(status) if status.is_forbidden() || status.is_not_found() => {
             KeyError::Unusable(format!(
-                "Secret {namespace}/{SECRET} cannot be read or made: {}; give the operator get and create on Secrets there",
+                "Secret {namespace}/{SECRET} cannot be read or created: {}; give the operator get and create on Secrets there",
                 status.message
             ))
         }
-        error => KeyError::Api(Failure::api("for the key of fingerprints")(error)),
+        error => KeyError::Api(Failure::api("a request for the fingerprint key")(error)),
     }
 }
 

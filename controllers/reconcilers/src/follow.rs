@@ -1,4 +1,4 @@
-//! Follows one kind on the control cluster: keeps its store and says what changed.
+//! Watches one kind on the control cluster, maintains its store and reports changes.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -11,7 +11,7 @@ use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 
-/// How one object was and how it is now.
+/// The old and new state of an object.
 #[derive(Debug)]
 pub(crate) struct Change<K> {
     /// Before; `None` when it appeared.
@@ -26,7 +26,7 @@ impl<K: Resource> Change<K> {
         self.after.as_ref().or(self.before.as_ref())
     }
 
-    /// Says whether something that `view` picks differs, or the object appeared or is gone.
+    /// Returns whether the part that `view` selects changed, or the object was created or deleted.
     pub(crate) fn differs<T: PartialEq>(&self, view: impl Fn(&K) -> T) -> bool {
         match (&self.before, &self.after) {
             (Some(before), Some(after)) => view(before) != view(after),
@@ -36,8 +36,8 @@ impl<K: Resource> Change<K> {
     }
 }
 
-/// Follows a kind for ever, calling `changed` after the store has taken each change in. A broken watch is
-/// opened again with backoff; what changed meanwhile is reported then.
+/// Watches a kind forever, calling `changed` after each change is in the store. A failed watch is reopened with
+/// backoff, and missed changes are reported then.
 pub(crate) async fn follow<K, F>(
     api: Api<K>,
     mut store: Writer<K>,
@@ -54,7 +54,7 @@ pub(crate) async fn follow<K, F>(
         let event = match event {
             Ok(event) => without_bookkeeping(event),
             Err(error) => {
-                tracing::warn!(kind = %K::kind(&()), %error, "cannot follow; trying again");
+                tracing::warn!(kind = %K::kind(&()), %error, "watch failed; retrying");
                 continue;
             }
         };

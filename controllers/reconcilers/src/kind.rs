@@ -1,4 +1,4 @@
-//! The loop that every kind runs in: it is woken, looks at one object at a time, and comes back later.
+//! The reconcile loop of every kind: wake-ups, requeues and backoff. One object is never reconciled concurrently.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -15,9 +15,9 @@ use crate::failure::Failure;
 use crate::place::NamespacedName;
 use crate::schedule::Schedule;
 
-/// How many wake-ups may wait. The loop takes them at once, so a sender hardly ever waits.
+/// Capacity of the wake-up queue. The loop drains it immediately, so senders rarely block.
 const INBOX_CAPACITY: usize = 256;
-/// How many objects of one kind are looked at side by side.
+/// Limit per kind.
 const MAX_CONCURRENT_RECONCILES: usize = 16;
 /// The wait after the first failed reconcile of an object. It doubles with each further one.
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
@@ -34,10 +34,10 @@ pub(crate) trait Kind<N = NamespacedName>: Send + Sync + 'static {
     /// The kind's name, for the log.
     const NAME: &'static str;
 
-    /// What is remembered about one object between two looks, and lost with the process.
+    /// In-memory state kept between reconciles of one object; lost on restart.
     type Memory: Default + Send + 'static;
 
-    /// Looks at one object, brings about what follows, and says when to look again.
+    /// Reconciles one object and returns when to requeue it.
     fn reconcile(
         &self,
         place: &N,
@@ -45,16 +45,16 @@ pub(crate) trait Kind<N = NamespacedName>: Send + Sync + 'static {
     ) -> impl Future<Output = Result<Next, Failure>> + Send;
 }
 
-/// When to look at an object again if nothing wakes it before.
+/// When to requeue an object if nothing wakes it earlier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Next {
     /// After this long.
     After(Duration),
-    /// Never: it is gone, and what was remembered about it is dropped.
+    /// Never: the object is gone, and its in-memory state is dropped.
     Forget,
 }
 
-/// A wake-up for one object, and how long it may wait for others to join it.
+/// A wake-up for one object, with the time for which it may be debounced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WakeUp<N = NamespacedName> {
     pub(crate) place: N,
@@ -66,8 +66,8 @@ pub(crate) fn inbox<N>() -> (mpsc::Sender<WakeUp<N>>, mpsc::Receiver<WakeUp<N>>)
     mpsc::channel(INBOX_CAPACITY)
 }
 
-/// Runs one kind until the token is cancelled. Looks that are under way are dropped then: each of them can
-/// be made again from what the API server holds.
+/// Runs one kind until cancelled. Reconciles in progress are then dropped; each can be repeated from the state in the
+/// API server.
 pub(crate) async fn run<K: Kind<N>, N: Name>(
     kind: Arc<K>,
     inbox: mpsc::Receiver<WakeUp<N>>,
@@ -85,14 +85,14 @@ pub(crate) async fn run<K: Kind<N>, N: Name>(
     looks.run(inbox, shutdown).await;
 }
 
-/// What a look gives back: the memory that it was lent, and when to look again.
+/// The result of a reconcile: the object's in-memory state, and when to requeue it.
 type Reconciled<M> = (M, Result<Next, Failure>);
 
 struct ReconcileLoop<K: Kind<N>, N: Name> {
     kind: Arc<K>,
     started: Instant,
     schedule: Schedule<N>,
-    /// A memory is here or with the look that is under way.
+    /// An object's state is either here or owned by its running reconcile.
     memories: BTreeMap<N, K::Memory>,
     /// How many reconciles of each object have failed in a row.
     failures: BTreeMap<N, u32>,
@@ -127,7 +127,7 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
         self.schedule.wake(wake_up.place, at);
     }
 
-    /// Returns when the next look can start; `None` while none is due or all places are taken.
+    /// Returns when the next reconcile can start; `None` if none is due or the concurrency limit is reached.
     fn next_start(&self) -> Option<Instant> {
         let at = self
             .schedule
@@ -174,7 +174,7 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
                 Some(self.back_off(&place, failures))
             }
             Err(error) => {
-                tracing::error!(kind = K::NAME, %place, %error, "a reconcile broke down");
+                tracing::error!(kind = K::NAME, %place, %error, "a reconcile panicked");
                 Some(self.back_off(&place, failures))
             }
         };

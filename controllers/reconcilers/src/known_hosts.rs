@@ -1,8 +1,8 @@
-//! The SSH host keys that a GitProvider believes, from the first place that has any.
+//! The SSH host keys that a GitProvider trusts, from the first source that has any.
 //!
-//! The order: the credential Secret's own `known_hosts`, what `spec.knownHostsRef` names, the ConfigMap of
-//! the operator's namespace that a flag names. A place that cannot be read is an error and not passed over,
-//! so that nobody can move a provider to other keys by spoiling its own.
+//! The order is `known_hosts` in the credential Secret, `spec.knownHostsRef`, then the default ConfigMap in the
+//! operator's namespace. An unreadable source is an error and is not skipped, so that corrupting a provider's own keys
+//! cannot switch it to other keys.
 
 use std::collections::BTreeMap;
 
@@ -18,16 +18,16 @@ use crate::place::NamespacedName;
 use crate::remote_access::{AccessError, incarnation};
 use crate::settings::Settings;
 
-/// Whose host keys are believed.
+/// The trusted host keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct HostKeys {
     pub(crate) trust: HostKeyTrust,
-    /// Names the version of the place that they come from.
+    /// Identifies the version of their source.
     pub(crate) stamp: String,
 }
 
 impl Default for HostKeys {
-    /// Nobody's, as befits a provider without SSH.
+    /// No keys, for a provider that does not use SSH.
     fn default() -> Self {
         Self {
             trust: HostKeyTrust::Nobody,
@@ -39,7 +39,7 @@ impl Default for HostKeys {
 /// The keys of a ConfigMap or Secret with host keys; the second is Argo CD's.
 const KEYS: [&str; 2] = ["known_hosts", "ssh_known_hosts"];
 
-/// A place that may hold host keys.
+/// An object that may contain host keys.
 #[derive(Debug)]
 struct Source {
     origin: String,
@@ -117,7 +117,7 @@ async fn referenced(
     })
 }
 
-/// Reads the ConfigMap for all providers. One that does not exist says nothing, so that it may come later.
+/// Reads the default ConfigMap. A missing one is not an error, so it can be created later.
 async fn default_source(context: &Context) -> Result<Option<Source>, Failure> {
     let Some(name) = &context.settings.default_known_hosts else {
         return Ok(None);

@@ -1,7 +1,7 @@
-//! From a kubeconfig to a client. A cluster is never reached through a proxy.
+//! Builds Kubernetes clients from kubeconfigs. A cluster is never reached through a proxy.
 //!
-//! The proxy of the environment is for Git hosts. The Kubernetes library would take it for every kubeconfig that names
-//! none, and no proxy is built into it.
+//! The proxy environment variables are for Git hosts. The Kubernetes library would apply them to every kubeconfig
+//! without a proxy of its own, and it is built without proxy support.
 
 use std::path::Path;
 
@@ -13,15 +13,14 @@ use kube::config::{
 
 use crate::rate_limit::RateLimit;
 
-/// What stands in the way when a kubeconfig names a proxy.
-pub(crate) const NAMES_A_PROXY: &str = "its cluster has proxy-url, and clusters are not reached through a proxy; take \
-                                        it out and write an address into server that can be reached directly";
+/// The error message for a kubeconfig with a proxy.
+pub(crate) const NAMES_A_PROXY: &str = "its cluster has proxy-url, and clusters are not reached through a proxy; remove it and set server to an address that can be reached directly";
 
-/// Why the cluster that the operator belongs to cannot be reached.
+/// Why no client can be created for the control cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum OwnClusterError {
-    /// Neither a kubeconfig nor the identity of a Pod is there.
-    #[error("there is no usable kubeconfig ({kubeconfig}) and no identity of a Pod ({in_cluster})")]
+    /// There is neither a kubeconfig nor an in-cluster configuration.
+    #[error("there is no usable kubeconfig ({kubeconfig}) and no in-cluster configuration ({in_cluster})")]
     Unknown {
         /// What is wrong with the kubeconfig.
         kubeconfig: Box<KubeconfigError>,
@@ -34,16 +33,17 @@ pub enum OwnClusterError {
     /// The kubeconfig names a proxy.
     #[error("the kubeconfig cannot be used: {NAMES_A_PROXY}")]
     NamesAProxy,
-    /// No client can be made from what is there.
-    #[error("no client can be made: {0}")]
+    /// The configuration does not yield a client.
+    #[error("cannot create a client: {0}")]
     Client(#[source] Box<kube::Error>),
 }
 
-/// Makes the client of the cluster that the operator belongs to: the one of `file`, `KUBECONFIG` or `~/.kube/config`, else the
-/// one of the Pod.
+/// Creates the control cluster's client from `file`, `KUBECONFIG` or `~/.kube/config`, or else from the in-cluster
+/// configuration.
 ///
 /// # Errors
-/// Returns why there is no way to it.
+///
+/// Fails if there is no usable configuration.
 pub async fn own_client(file: Option<&Path>) -> Result<Client, OwnClusterError> {
     let from_file = match file.map_or_else(Kubeconfig::read, Kubeconfig::read_from) {
         Ok(kubeconfig) if in_use(&kubeconfig).is_some_and(names_a_proxy) => {
@@ -65,8 +65,8 @@ pub async fn own_client(file: Option<&Path>) -> Result<Client, OwnClusterError> 
     Client::try_from(config).map_err(|error| OwnClusterError::Client(Box::new(error)))
 }
 
-/// Makes the client of a kubeconfig that was checked, or says what in it makes none. The errors of the library are not
-/// kept: they may quote what could not be read.
+/// Creates the client for a validated kubeconfig. The library's errors are discarded, because they may quote
+/// credentials.
 pub(crate) async fn client(
     kubeconfig: Kubeconfig,
     limit: RateLimit,
@@ -78,7 +78,7 @@ pub(crate) async fn client(
     Ok(builder.with_layer(&limit).build())
 }
 
-/// Says whether a cluster is to be reached through a proxy.
+/// Returns whether a cluster is to be reached through a proxy.
 pub(crate) fn names_a_proxy(cluster: &Cluster) -> bool {
     let proxy = cluster.proxy_url.as_deref();
     proxy.is_some_and(|proxy| !proxy.is_empty())
@@ -104,8 +104,8 @@ async fn config(kubeconfig: Kubeconfig) -> Result<Config, KubeconfigError> {
     Ok(config)
 }
 
-/// Names a proxy for each cluster, which is taken out again after loading. With a name the library does not look into
-/// the environment, where one that it cannot read would fail the whole kubeconfig.
+/// Sets a placeholder proxy on each cluster, to be removed after loading. The library then ignores the environment,
+/// where an unparsable proxy would fail the whole kubeconfig.
 fn past_the_environment(mut kubeconfig: Kubeconfig) -> Kubeconfig {
     let clusters = kubeconfig.clusters.iter_mut();
     for cluster in clusters.filter_map(|named| named.cluster.as_mut()) {
@@ -114,7 +114,7 @@ fn past_the_environment(mut kubeconfig: Kubeconfig) -> Kubeconfig {
     kubeconfig
 }
 
-/// A program that obtains a credential may be told about the cluster, so the name goes from there too.
+/// A credential plugin may receive the cluster information, so the placeholder is removed there too.
 fn take_proxy_out(config: &mut Config) {
     config.proxy_url = None;
     let AuthInfo { exec, .. } = &mut config.auth_info;
@@ -126,15 +126,15 @@ fn take_proxy_out(config: &mut Config) {
 fn of_config(error: &KubeconfigError) -> &'static str {
     match error {
         KubeconfigError::MissingClusterUrl | KubeconfigError::ParseClusterUrl(_) => {
-            "the server of its cluster is no address"
+            "the server of its cluster is not a valid URL"
         }
         KubeconfigError::LoadCertificateAuthority(_) | KubeconfigError::ParseCertificates(_) => {
-            "certificate-authority-data is no certificate in PEM and Base64"
+            "certificate-authority-data is not a Base64-encoded PEM certificate"
         }
         KubeconfigError::LoadClientCertificate(_) => {
-            "client-certificate-data is missing or no Base64"
+            "client-certificate-data is missing or not Base64"
         }
-        KubeconfigError::LoadClientKey(_) => "client-key-data is missing or no Base64",
+        KubeconfigError::LoadClientKey(_) => "client-key-data is missing or not Base64",
         _ => "it cannot be read",
     }
 }
@@ -142,9 +142,9 @@ fn of_config(error: &KubeconfigError) -> &'static str {
 fn of_client(error: &kube::Error) -> &'static str {
     match error {
         kube::Error::InferKubeconfig(error) => of_config(error),
-        kube::Error::RustlsTls(_) => "no TLS client can be made from its certificates and its key",
-        kube::Error::Auth(_) => "its token, its password or its program cannot be used",
-        _ => "no client can be made from its certificates, keys or token",
+        kube::Error::RustlsTls(_) => "cannot create a TLS client from its certificates and its key",
+        kube::Error::Auth(_) => "its token, its password or its credential plugin cannot be used",
+        _ => "cannot create a client from its certificates, keys or token",
     }
 }
 

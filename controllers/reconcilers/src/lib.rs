@@ -1,13 +1,12 @@
-//! Turns configuration objects into running actors, and reports back in their status.
+//! The reconcilers: they turn custom resources into running actors and report back in their status.
 //!
-//! Each kind has one folder with the same four files: `observe` reads everything that a decision needs into
-//! one struct and judges nothing; `decide` is pure and says which conditions follow and what to ask of the
-//! fleet; `apply` writes one status patch and then asks; `watches` says what else wakes the kind and which
-//! changes count. Nothing here writes to Git or watches a source cluster: that is the fleet's.
+//! Each kind has a module with the same four files. `observe` reads the inputs into one struct; `decide` is pure and
+//! returns the conditions and the actions for the fleet; `apply` writes one status patch and then calls the fleet;
+//! `watches` defines which other changes trigger a reconcile. Only the fleet writes to Git or mirrors a source cluster.
 //!
-//! Reading order: `place` and `convert` (names, times and grants at the border to the CRD types), `kind`
-//! and `schedule` (the loop that every kind runs in), `follow` and `routes` (what wakes it), then
-//! `git_provider`, `git_branch`, `kube_provider`, `git_target` and `watch_rule`.
+//! Reading order: `place` and `convert` (conversions from the CRD types), `kind` and `schedule` (the reconcile loop),
+//! `follow` and `routes` (its triggers), then `git_provider`, `git_branch`, `kube_provider`, `git_target` and
+//! `watch_rule`.
 
 mod convert;
 mod place;

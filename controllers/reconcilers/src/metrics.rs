@@ -1,5 +1,5 @@
-//! `resource_condition`, the three summary conditions of every object, read when somebody asks; and
-//! `events_dropped_total`, what people were not told.
+//! The metrics `resource_condition` (the three summary conditions of every object, read at scrape time) and
+//! `events_dropped_total`.
 
 use board::metrics::{Family, FamilySpec, Observations, RegisterError, Registrar};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -21,15 +21,15 @@ const RESOURCE_CONDITION: FamilySpec<6> = FamilySpec {
         "reason",
     ],
     meaning: "Ready, Reconciling and Stalled of each configuration object; of the three statuses one is 1.",
-    act: "When type Ready has status False for longer than a rollout takes: the reason names the gate.",
+    act: "When type Ready has status False for longer than a rollout takes: the reason names the failing check.",
 };
 
-/// The family of Events that nobody will read.
+/// The family of dropped Events.
 const EVENTS_DROPPED: FamilySpec<1> = FamilySpec {
     name: "events_dropped_total",
     labels: ["cause"],
-    meaning: "Kubernetes Events that were not written: too many waited, or the API server did not take one.",
-    act: "When it grows: conditions are still true, but `kubectl describe` does not tell every change.",
+    meaning: "Kubernetes Events that were not written: the queue was full, or the API server did not accept them.",
+    act: "When it grows: conditions are still accurate, but `kubectl describe` does not show every change.",
 };
 
 /// Why an Event was not written.

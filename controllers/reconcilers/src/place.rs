@@ -1,4 +1,4 @@
-//! Where a configuration object is: the one form of its name that queues, stores and keys share.
+//! The namespaced name of a configuration object, used as the key in queues and stores.
 
 use std::fmt;
 
@@ -18,12 +18,12 @@ pub(crate) struct NamespacedName {
 }
 
 impl NamespacedName {
-    /// Returns where the object is; `None` for what no API server would have stored in a namespace.
+    /// Returns the object's name; `None` if it is not a valid namespaced name.
     pub(crate) fn of(object: &impl ResourceExt) -> Option<Self> {
         Self::named(object.namespace()?.as_str(), object.name_any().as_str())
     }
 
-    /// Returns the place that a reference names; `None` when it names nothing that could exist.
+    /// Returns the name in a reference; `None` if it is invalid.
     pub(crate) fn named(namespace: &str, name: &str) -> Option<Self> {
         Some(Self {
             namespace: Namespace::new(namespace).ok()?,
@@ -46,7 +46,7 @@ impl fmt::Display for NamespacedName {
     }
 }
 
-/// Converts between a place and the key of one kind.
+/// Converts between a namespaced name and the key type of one kind.
 macro_rules! key_of_kind {
     ($($key:ident),+) => {
         $(
@@ -73,7 +73,7 @@ impl From<&NamespacedName> for RuleKey {
     }
 }
 
-/// Returns the incarnation of an object that the API server stored.
+/// Returns the UID of a stored object.
 pub(crate) fn uid(object: &impl ResourceExt) -> Option<Uid> {
     Uid::new(object.uid()?).ok()
 }
@@ -85,7 +85,7 @@ pub(crate) fn created_at(object: &impl ResourceExt) -> Millis {
     })
 }
 
-/// Says whether the object is being deleted.
+/// Returns whether the object is being deleted.
 pub(crate) fn is_leaving(object: &impl ResourceExt) -> bool {
     object.meta().deletion_timestamp.is_some()
 }

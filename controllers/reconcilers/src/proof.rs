@@ -1,45 +1,45 @@
-//! When a proof against a Git server is made anew. Pure.
+//! Schedules the connection checks against a Git server. Pure.
 
 use std::time::Duration;
 
 use model::Millis;
 
-/// What a proof found.
+/// The result of a connection check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Proof {
-    /// What was proved: the URL and the incarnation of the credential.
+    /// Identifies the URL and the credential version that were checked.
     pub(crate) stamp: String,
     /// When, in wall time.
     pub(crate) at: Millis,
     /// What came out.
     pub(crate) result: Result<(), ProofError>,
-    /// How many in a row failed, this one included.
+    /// Consecutive failures, including this one.
     pub(crate) failures: u32,
-    /// A random number, by which waits differ so that not everybody asks a host at the same moment.
+    /// Random number for jitter, so that checks do not all reach a host at once.
     pub(crate) rng: u64,
 }
 
-/// Why a proof failed.
+/// Why a check failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ProofError {
-    /// What happened, safe to show.
+    /// The error message; contains no secrets.
     pub(crate) message: String,
-    /// Whether it fails until somebody changes something.
+    /// Whether the failure needs user action.
     pub(crate) needs_change: bool,
-    /// Until when the server asks to be left alone, in wall time (D35).
+    /// The earliest retry that the server allows, in wall time.
     pub(crate) not_before: Option<Millis>,
 }
 
 /// The longest wait after failures.
 const LONGEST_WAIT: Duration = Duration::from_secs(300);
 
-/// By how much a wait that a server asked for is exceeded at the most.
+/// Maximum jitter added to a delay that the server requested.
 const LONGEST_DELAY: Duration = Duration::from_secs(30);
 
 impl Proof {
-    /// Returns how long the proof stands before it is made anew: the steady interval while it succeeds, and
-    /// from `first` on twice as long each time while it fails, up to five minutes, so that a server is not hammered.
-    /// A tenth of a wait is left to chance. A wait that the server asked for is never cut short.
+    /// Returns the time until the next check: the steady interval after a success, or an exponential backoff from
+    /// `first` up to five minutes after failures, with 10% jitter. A delay that the server requested is never
+    /// shortened.
     pub(crate) fn valid_for(&self, steady: Duration, first: Duration) -> Duration {
         let Err(fault) = &self.result else {
             return steady;
@@ -55,13 +55,13 @@ impl Proof {
         wait.max(asked)
     }
 
-    /// Returns as much of a time as the dice say.
+    /// Returns a random fraction of a duration.
     fn part_of(&self, whole: Duration) -> Duration {
         let millis = u64::try_from(whole.as_millis()).unwrap_or(u64::MAX);
         Duration::from_millis(self.rng.checked_rem(millis).unwrap_or(0))
     }
 
-    /// Counts a failure on top of the proof before it. `rng` is a random number.
+    /// Builds a result, continuing the failure count of the previous one. `rng` is a random number.
     pub(crate) fn after(
         before: Option<&Self>,
         stamp: String,
@@ -82,14 +82,14 @@ impl Proof {
         }
     }
 
-    /// Until when the server asks not to be asked, if it does.
+    /// Returns the earliest retry that the server allows, if it set one.
     fn not_before(&self) -> Option<Millis> {
         self.result.as_ref().err()?.not_before
     }
 }
 
-/// Says whether a proof has to be made anew: the credential is another one, somebody asks, or it no longer
-/// stands. A server that asks to be left alone is, also when somebody asks.
+/// Returns whether a new check is due: the credential changed, a reconcile was requested, or the result expired. A
+/// delay that the server requested overrides a reconcile request.
 pub(crate) fn is_due(
     last: &Proof,
     stamp: &str,
@@ -99,7 +99,7 @@ pub(crate) fn is_due(
     first: Duration,
 ) -> bool {
     let stands = u64::try_from(last.valid_for(steady, first).as_millis()).unwrap_or(u64::MAX);
-    // A look comes back on the interval itself, so a little earlier counts as on time.
+    // Reconciles are requeued at exactly the interval, so slightly early counts as due.
     let due_at = last.at.saturating_add(stands.saturating_sub(500));
     let left_alone = last.not_before().is_some_and(|until| now < until);
     let stands = now < due_at && !asked || left_alone;

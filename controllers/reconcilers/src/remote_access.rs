@@ -1,4 +1,4 @@
-//! The way to a Git server: from a GitProvider and its Secret to an endpoint, and asking the server.
+//! Builds a Git endpoint from a GitProvider and its Secret, and checks the connection.
 
 use branch::host_limiter::HostPermits;
 use crds::GitProvider;
@@ -18,18 +18,18 @@ use crate::place::NamespacedName;
 use crate::proof::{self, Proof, ProofError};
 use crate::settings::Settings;
 
-/// A way to a Git server that can be tried.
+/// A Git endpoint that is ready to be checked.
 #[derive(Debug, Clone)]
 pub(crate) struct Access {
     pub(crate) endpoint: Endpoint,
-    /// Names the URL and the incarnation of the Secret, so it differs when either does.
+    /// Identifies the URL and the version of the Secret; changes when either does.
     pub(crate) stamp: String,
 }
 
-/// Why there is no way to a Git server. The texts are safe to show.
+/// Why no endpoint can be built. Messages contain no secrets.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AccessError {
-    #[error("Secret {0} does not exist; create it, and it is found by itself")]
+    #[error("Secret {0} does not exist; create it, and it is picked up automatically")]
     SecretNotFound(NamespacedName),
     #[error("Secret {secret} cannot be used: {problem}")]
     SecretMalformed {
@@ -38,20 +38,20 @@ pub(crate) enum AccessError {
     },
     #[error("spec.url cannot be used: {0}")]
     Url(String),
-    #[error("no SSH session is opened: {0}")]
+    #[error("cannot open an SSH session: {0}")]
     HostKeys(String),
 }
 
-/// What is asked of a Git server.
+/// The kind of connection check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ask {
-    /// What it has. Nothing but reading is proved.
+    /// List the refs. This verifies only read access.
     LsRemote,
-    /// To open a push session, which is closed again without a push.
+    /// Open a push session and close it without pushing.
     PushSession,
 }
 
-/// Reads the Secret of a GitProvider and prepares the way to its server.
+/// Reads the Secret of a GitProvider and builds its endpoint.
 pub(crate) async fn read(
     context: &Context,
     place: &NamespacedName,
@@ -68,11 +68,11 @@ pub(crate) async fn read(
     let secret = secret.as_ref().map(|(place, secret)| (*place, secret));
     let credential = match secret {
         Some((place, secret)) => {
-            // Opening an encrypted key is made slow on purpose.
+            // Decrypting a key is slow by design.
             let (place, data) = (place.clone(), data(secret));
             let reading = tokio::task::spawn_blocking(move || credential(&place, &data));
             let read = reading.await;
-            read.map_err(|_| Failure::Stopped("the reading of a credential"))?
+            read.map_err(|_| Failure::Stopped("the task that reads the credential"))?
         }
         None => Ok((Credential::Anonymous, TlsTrust::System)),
     };
@@ -96,7 +96,7 @@ impl Access {
     }
 }
 
-/// Returns what the server said when it was last asked, and asks it when that no longer stands.
+/// Returns the last check result, or runs a new check if one is due.
 pub(crate) async fn prove(
     context: &Context,
     access: &Access,
@@ -137,7 +137,7 @@ fn warn_about_host_keys(endpoint: &Endpoint) {
     }
 }
 
-/// Asks a Git server, off the threads that serve others. Dropping the future ends the conversation.
+/// Runs a check on a blocking thread. Dropping the future ends the session.
 async fn ask(endpoint: Endpoint, ask: Ask, host_limiter: HostPermits) -> Result<(), Unproven> {
     let turn = host_limiter.wait().await;
     let cancel = CancellationToken::new();
@@ -158,7 +158,7 @@ async fn ask(endpoint: Endpoint, ask: Ask, host_limiter: HostPermits) -> Result<
     }
 }
 
-/// Why a server could not be asked.
+/// Why a connection check failed.
 #[derive(Debug)]
 enum Unproven {
     Said(RemoteError),
@@ -166,12 +166,12 @@ enum Unproven {
 }
 
 impl Unproven {
-    /// Says what follows from it, at this moment.
+    /// Converts the error to a check result at the given time.
     fn fault(self, now: Millis) -> ProofError {
         let Self::Said(error) = self else {
             return ProofError {
                 needs_change: false,
-                message: "the conversation with the server broke down; see the operator's log"
+                message: "internal error in the session with the Git server; see the operator's log"
                     .to_owned(),
                 not_before: None,
             };
@@ -186,10 +186,10 @@ impl Unproven {
         let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         let until = now.saturating_add(wait);
         ProofError {
-            // Who names a time means that it is over by itself.
+            // An error with a retry time is transient.
             needs_change: false,
             message: format!(
-                "{error}; the server asks to be left alone until {}",
+                "{error}; the server asked not to retry before {}",
                 times::text(until)
             ),
             not_before: Some(until),
@@ -197,7 +197,7 @@ impl Unproven {
     }
 }
 
-/// Returns under whose name a GitProvider commits.
+/// Returns the committer identity of a GitProvider.
 pub(crate) fn committer(provider: &GitProvider) -> Signature {
     let default = Signature::default();
     let given = provider
@@ -235,7 +235,7 @@ fn credential(
     Ok((credential, trust))
 }
 
-/// Prepares the way to a server whose host keys are not known yet.
+/// Builds an endpoint without its host keys.
 fn prepare(
     provider: &GitProvider,
     secret: Option<(&NamespacedName, &Secret)>,
@@ -261,7 +261,7 @@ fn prepare(
     })
 }
 
-/// Names one version of an object.
+/// Identifies one version of an object.
 pub(crate) fn incarnation(object: &impl ResourceExt) -> String {
     let version = object.resource_version().unwrap_or_default();
     format!("{}/{version}", object.uid().unwrap_or_default())
@@ -376,7 +376,7 @@ mod tests {
         let patient = failed(Some(600));
         assert_eq!(patient.not_before, Some(1_761_038_642_000));
         assert!(!patient.needs_change);
-        let until = "; the server asks to be left alone until 2025-10-21T09:24:02Z";
+        let until = "; the server asked not to retry before 2025-10-21T09:24:02Z";
         assert!(patient.message.ends_with(until), "{}", patient.message);
         let plain = failed(None);
         assert!(plain.needs_change && plain.not_before.is_none());

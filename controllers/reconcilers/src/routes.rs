@@ -1,4 +1,4 @@
-//! Who is woken by what. The kinds say it in their `watches`; here their answers are put together.
+//! Maps changes to the objects that they wake, by combining the `watches` modules of all kinds.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::kind::{self, WakeUp};
 use crate::place::NamespacedName;
 use crate::{git_branch, git_provider, git_target, kube_provider, watch_rule};
 
-/// One object that should be looked at.
+/// An object to reconcile.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Wake {
     GitProvider(NamespacedName),
@@ -37,7 +37,7 @@ impl Wake {
     }
 }
 
-/// The inboxes of all kinds, to be written. Cheap to clone.
+/// The senders for the inboxes of all kinds. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct Wakes {
     git_provider: mpsc::Sender<WakeUp>,
@@ -49,7 +49,7 @@ pub(crate) struct Wakes {
     watch_rule: mpsc::Sender<WakeUp>,
 }
 
-/// The inboxes of all kinds, to be read.
+/// The receivers for the inboxes of all kinds.
 #[derive(Debug)]
 pub(crate) struct Inboxes {
     pub(crate) git_provider: mpsc::Receiver<WakeUp>,
@@ -92,7 +92,7 @@ impl Wakes {
         (wakes, inboxes)
     }
 
-    /// Asks for a look at an object, which may wait this long for other wake-ups of the same object.
+    /// Queues a reconcile, debounced for at most the given time.
     pub(crate) async fn send(&self, wake: Wake, within: Duration) {
         let (inbox, place) = match wake {
             Wake::GitProvider(place) => (&self.git_provider, place),
@@ -106,13 +106,13 @@ impl Wakes {
             Wake::GitTarget(place) => (&self.git_target, place),
             Wake::WatchRule(place) => (&self.watch_rule, place),
         };
-        // A loop that has ended looks at nothing any more.
+        // Sending fails only if the loop has stopped.
         let _ended = inbox.send(WakeUp { place, within }).await;
     }
 }
 
-/// Says whether something changed that the owner of an object wrote: its spec, a request for a fresh look, or
-/// its deletion. Status updates are our own and wake nobody.
+/// Returns whether the spec, the reconcile request annotation or the deletion state changed. The operator's own status
+/// updates do not count.
 pub(crate) fn owner_changed<K: ResourceExt>(change: &Change<K>) -> bool {
     change.differs(|object| {
         (
@@ -124,7 +124,7 @@ pub(crate) fn owner_changed<K: ResourceExt>(change: &Change<K>) -> bool {
     })
 }
 
-/// Returns whom a change of a GitProvider wakes.
+/// Returns the objects that a change of a GitProvider wakes.
 pub(crate) fn git_provider(change: &Change<GitProvider>, stores: &Stores) -> Vec<Wake> {
     let own = git_provider::watches::on_self(change)
         .into_iter()
@@ -133,7 +133,7 @@ pub(crate) fn git_provider(change: &Change<GitProvider>, stores: &Stores) -> Vec
     own.chain(branches.map(Wake::GitBranch)).collect()
 }
 
-/// Returns whom a change of a GitBranch wakes.
+/// Returns the objects that a change of a GitBranch wakes.
 pub(crate) fn git_branch(change: &Change<GitBranch>, stores: &Stores) -> Vec<Wake> {
     let own = git_branch::watches::on_self(change)
         .into_iter()
@@ -142,7 +142,7 @@ pub(crate) fn git_branch(change: &Change<GitBranch>, stores: &Stores) -> Vec<Wak
     own.chain(targets.map(Wake::GitTarget)).collect()
 }
 
-/// Returns whom a change of a KubeProvider wakes.
+/// Returns the objects that a change of a KubeProvider wakes.
 pub(crate) fn kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> Vec<Wake> {
     let own = kube_provider::watches::on_kube_provider(change, stores).into_iter();
     let targets = git_target::watches::on_kube_provider(change, stores).into_iter();
@@ -153,7 +153,7 @@ pub(crate) fn kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> V
         .collect()
 }
 
-/// Returns whom a change of a GitTarget wakes.
+/// Returns the objects that a change of a GitTarget wakes.
 pub(crate) fn git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Wake> {
     let targets = git_target::watches::on_git_target(change, stores).into_iter();
     let branches = git_branch::watches::on_git_target(change).into_iter();
@@ -168,17 +168,17 @@ pub(crate) fn git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Wak
         .collect()
 }
 
-/// Returns whom a change of a WatchRule wakes.
+/// Returns the objects that a change of a WatchRule wakes.
 pub(crate) fn watch_rule(change: &Change<WatchRule>) -> Vec<Wake> {
     watch_rule::watches::on_self(change)
 }
 
-/// Returns whom a change of a ClusterWatchRule wakes.
+/// Returns the objects that a change of a ClusterWatchRule wakes.
 pub(crate) fn cluster_watch_rule(change: &Change<ClusterWatchRule>, _: &Stores) -> Vec<Wake> {
     watch_rule::watches::on_self(change)
 }
 
-/// Returns whom a change of a Namespace wakes: only its labels and its deletion count.
+/// Returns the objects that a change of a Namespace wakes: only its labels and its deletion count.
 pub(crate) fn namespace(change: &Change<Namespace>, stores: &Stores) -> Vec<Wake> {
     if !change.differs(|namespace| {
         (

@@ -1,4 +1,4 @@
-//! Puts the reconcilers together and runs them.
+//! Wires the reconcilers together and runs them.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -36,7 +36,7 @@ use crate::{
     board_watch, git_branch, git_provider, git_target, kube_provider, metrics, place, watch_rule,
 };
 
-/// How many reconcilers ask one Git host at the same time.
+/// Maximum concurrent connection checks per Git host.
 const MAX_CHECKS_PER_HOST: usize = 8;
 
 /// The reconcilers of every kind, ready to be run once.
@@ -49,12 +49,12 @@ pub struct Reconcilers {
     request_metrics: commit_request::Metrics,
 }
 
-/// What ends the reconcilers, in two steps with the end of the fleet between them.
+/// Tokens that stop the reconcilers in two steps; the fleet stops between them.
 #[derive(Debug, Clone, Default)]
 pub struct Stop {
-    /// Ends the loops of the kinds: nothing more is asked of the fleet and no status is written.
+    /// Stops the reconcile loops: no more fleet calls or status writes.
     pub orders: CancellationToken,
-    /// Ends the rest, once what branch writers reported in their drain is written as Events.
+    /// Stops the remaining tasks, after the Events from the drain are written.
     pub reports: CancellationToken,
 }
 
@@ -81,10 +81,11 @@ struct Writers {
 }
 
 impl Reconcilers {
-    /// Prepares the reconcilers and registers what they count. `client` reaches the control cluster;
-    /// `occurrences` is what branch writers report for people to read.
+    /// Prepares the reconcilers and registers their metrics. `client` reaches the control cluster; `occurrences`
+    /// carries the reports of branch writers that become Events.
     ///
     /// # Errors
+    ///
     /// Returns the metric family that is registered already.
     pub fn new(
         client: Client,
@@ -140,7 +141,7 @@ impl Reconcilers {
         ReceiverBackend(Arc::clone(&self.context))
     }
 
-    /// Runs until both tokens are cancelled, or until a part of it ends, which none does by itself.
+    /// Runs until both tokens are cancelled, or until a task exits unexpectedly.
     pub async fn run(self, stop: Stop) {
         let context = self.context;
         let mut tasks = JoinSet::new();
@@ -174,7 +175,7 @@ impl Reconcilers {
         };
         match ended {
             None => {
-                // Whom an Event is about is read from the stores, so they are followed until the last one.
+                // Events look up their objects in the stores, so the watches run until the last Event is written.
                 stop.reports.cancelled().await;
                 while events.join_next().await.is_some() {}
             }
@@ -183,7 +184,7 @@ impl Reconcilers {
                     .err()
                     .map(|error| error.to_string())
                     .unwrap_or_default();
-                tracing::error!(cause, "a part of the reconcilers has ended; they stop");
+                tracing::error!(cause, "a reconciler task exited; stopping the reconcilers");
             }
         }
         tasks.shutdown().await;
@@ -247,7 +248,7 @@ fn follow_everything(tasks: &mut JoinSet<()>, context: &Arc<Context>, writers: W
     follow(tasks, context, writers.namespaces, routes::namespace);
 }
 
-/// Follows one kind in every namespace and wakes whom its routes name.
+/// Watches one kind in every namespace and wakes the objects that its routes return.
 fn follow<K>(
     tasks: &mut JoinSet<()>,
     context: &Arc<Context>,
@@ -301,8 +302,8 @@ async fn reconcile_everything(
     );
 }
 
-/// Has the local stores removed of GitBranches that were deleted while the process was down. Returns `false`
-/// when the fleet has ended.
+/// Removes the local stores of GitBranches that were deleted while the process was down. Returns `false` if the fleet
+/// has stopped.
 async fn drop_stray_stores(context: &Context) -> bool {
     let branches = context.stores.git_branches.state();
     let live = branches

@@ -1,4 +1,4 @@
-//! When each object of a kind is looked at next. Pure: times are arguments.
+//! The reconcile queue of one kind. Pure: times are arguments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ impl<K> Default for Schedule<K> {
 }
 
 impl<K: Ord + Clone> Schedule<K> {
-    /// Asks for a look at `at`. The earliest request counts; a later one is served by it.
+    /// Schedules a reconcile at `at`. The earliest request wins and also serves later ones.
     pub(crate) fn wake(&mut self, place: K, at: Millis) {
         let due = self.due.entry(place).or_insert(at);
         *due = (*due).min(at);
@@ -39,7 +39,7 @@ impl<K: Ord + Clone> Schedule<K> {
         Some(place)
     }
 
-    /// Records that an object is no longer worked on, and when it asked to be looked at again.
+    /// Records that a reconcile finished, and its requeue time.
     pub(crate) fn done(&mut self, place: K, again_at: Option<Millis>) {
         self.running.remove(&place);
         if let Some(at) = again_at {

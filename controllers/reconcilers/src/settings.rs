@@ -9,9 +9,9 @@ use repository::{Limits, ProxyPolicy};
 /// How the reconcilers work.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// How often an object is looked at when nothing happens (usually 5 min).
+    /// Requeue interval in the steady state (usually 5 min).
     pub steady: Duration,
-    /// How often an object is looked at while it converges or is refused (usually 10 s).
+    /// Requeue interval while an object converges or is refused (usually 10 s).
     pub converging: Duration,
     /// The KubeProviders that may use the operator's own identity.
     pub in_cluster: InClusterConsent,
@@ -33,7 +33,7 @@ pub struct Settings {
     pub git_proxy: ProxyPolicy,
     /// The audit fact index; `None` when author attribution is off.
     pub attribution: Option<attribution::Resolver>,
-    /// The bounds on one conversation with a Git server.
+    /// The limits on one session with a Git server.
     pub git_limits: Limits,
     /// The namespace that the operator runs in; it keeps a key of its own there.
     pub namespace: Namespace,

@@ -13,18 +13,17 @@ use serde_json::{Map, Value, json};
 use crate::failure::Failure;
 use crate::kind::Next;
 
-/// When an object is looked at again whose status could not be written because it had changed. The change
-/// itself is on its way to the store.
+/// Requeue delay after a status write conflict. The newer object is already on its way to the store.
 pub(crate) const AFTER_OUTDATED: Duration = Duration::from_millis(500);
 
-/// What became of a status.
+/// The result of a status write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// It is written.
     Written,
     /// It is what was published before, so nothing was sent.
     Unchanged,
-    /// The object has changed since it was read, or is gone: the next look decides again.
+    /// The object changed since it was read, or is gone; the next reconcile decides again.
     Outdated,
 }
 

@@ -182,7 +182,7 @@ impl Outage {
         let intake = if self.intake_paused {
             "intake of new changes is paused"
         } else {
-            "new changes are still taken in"
+            "new changes are still accepted"
         };
         let retry = match &self.retry_at {
             Some(at) => format!("; next attempt at {at}"),

@@ -49,12 +49,12 @@ impl TargetProblem {
         match self {
             Self::GitBranchNotFound(key) => {
                 format!(
-                    "GitBranch {key} does not exist; create it, and this target goes on by itself"
+                    "GitBranch {key} does not exist; create it, and this target recovers automatically"
                 )
             }
             Self::KubeProviderNotFound(key) => {
                 format!(
-                    "KubeProvider {key} does not exist; create it, and this target goes on by itself"
+                    "KubeProvider {key} does not exist; create it, and this target recovers automatically"
                 )
             }
             Self::NotAuthorized(refusal) => format!("{}; {}", refusal.message, refusal.remedy),

@@ -282,7 +282,7 @@ fn a_target_is_ready_only_when_its_first_replay_is_in_git_and_says_how_far_it_is
         ),
         (
             FirstReplay::Pushing,
-            "first replay: everything is committed and waits for its push",
+            "first replay: everything is committed and waiting to be pushed",
         ),
     ] {
         let readiness = TargetReadiness {

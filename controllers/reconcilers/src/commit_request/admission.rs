@@ -13,7 +13,7 @@ use crate::context::{Stores, kube_provider_of};
 use crate::convert::grants;
 use crate::place::NamespacedName;
 
-/// What a server does with a request.
+/// The result of admitting a request.
 pub(super) enum Admission {
     /// It serves the request.
     Admitted {
@@ -87,13 +87,13 @@ pub(super) fn admit(stores: &Stores, origin: &Origin, request: &CommitRequest) -
     }
 }
 
-/// Says whether a KubeProvider serves the requests of its cluster.
+/// Returns whether a KubeProvider serves the requests of its cluster.
 pub(crate) fn serves_requests(provider: &KubeProvider) -> bool {
     let mode = provider.spec.commit_requests;
     mode.is_some_and(|mode| mode != ServeCommitRequests::Ignore)
 }
 
-/// Returns the source namespaces that a KubeProvider lends to a GitTarget.
+/// Returns the source namespaces that a KubeProvider grants to a GitTarget.
 pub(crate) fn lent_namespaces(
     stores: &Stores,
     provider_name: &NamespacedName,
@@ -142,7 +142,7 @@ fn check_source(
     }
     (!lent.allows(&request.namespace)).then(|| {
         format!(
-            "the KubeProvider does not lend namespace \"{}\" to GitTarget {target_name} in \
+            "the KubeProvider does not grant namespace \"{}\" to GitTarget {target_name} in \
              spec.allowedGitTargets[].sourceNamespaces; create the request in a namespace that the GitTarget mirrors",
             request.namespace
         )

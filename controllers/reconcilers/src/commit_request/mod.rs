@@ -1,8 +1,8 @@
 //! CommitRequest: saves its author's commit window now.
 //!
 //! The control cluster and every source cluster that serves requests each have a [`server`], which watches the
-//! cluster's requests and runs one task per request. The task checks [`admission`], then [`save`] names the author,
-//! hands the request to the branch writer and follows it; [`status`] words the conditions and [`retention`] deletes
+//! cluster's requests and runs one task per request. The task checks [`admission`], then [`save`] resolves the author,
+//! hands the request to the branch writer and follows it; [`status`] builds the conditions and [`retention`] deletes
 //! finished requests.
 
 mod admission;

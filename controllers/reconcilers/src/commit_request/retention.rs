@@ -1,4 +1,4 @@
-//! Stamps finished requests with their time of deletion, and deletes them then.
+//! Annotates finished requests with a deletion time, and deletes them when it has passed.
 
 use std::time::Duration;
 

@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often an old request that this server does not own is checked again.
 const UNOWNED_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What follows a step.
+/// The next action after a step.
 pub(super) enum Step {
     /// The request needs nothing more from this server.
     Done,

@@ -276,7 +276,7 @@ impl Watched {
     }
 }
 
-/// Says whether the API server answered with this HTTP status code.
+/// Returns whether the API server answered with this HTTP status code.
 pub(super) fn has_code(error: &kube::Error, code: u16) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == code)
 }

@@ -9,7 +9,7 @@ use policy::ConditionStatus::{self, False, True, Unknown};
 
 use crate::convert::conditions;
 
-/// How a request ended.
+/// The outcome of a request.
 #[derive(Debug, Clone)]
 pub(super) struct Ending {
     pub(super) reason: Reason,
@@ -28,7 +28,7 @@ impl Ending {
         }
     }
 
-    /// Words the outcome that a branch writer reported.
+    /// Converts the outcome that a branch writer reported.
     pub(super) fn of(outcome: &SaveOutcome, branch: &BranchName) -> Self {
         let (reason, message) = match &outcome.result {
             SaveResult::Committed => (Reason::Committed, "the edits are saved"),
@@ -81,7 +81,7 @@ fn reason_if_true(request: &CommitRequest, type_: ConditionType) -> Option<&str>
     found.map(|condition| condition.reason.as_str())
 }
 
-/// Says whether the request has its outcome.
+/// Returns whether the request has its outcome.
 pub(super) fn is_finished(request: &CommitRequest) -> bool {
     reason_if_true(request, ConditionType::Ready).is_some()
         || reason_if_true(request, ConditionType::Stalled).is_some()

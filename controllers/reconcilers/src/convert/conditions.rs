@@ -1,4 +1,4 @@
-//! Conditions of a status, in the form of Kubernetes and in the form of `policy`.
+//! Converts conditions between their Kubernetes and `policy` types.
 
 use crds::conditions::{ConditionType, Reason};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1 as kubernetes;
@@ -11,7 +11,7 @@ use model::Millis;
 /// The longest message that the API server accepts.
 const MAX_MESSAGE_BYTES: usize = 32_768;
 
-/// Merges the decided conditions with those that the status holds.
+/// Merges the decided conditions with those in the current status.
 pub(crate) fn finish(
     set: &ConditionSet,
     published: &[kubernetes::Condition],
@@ -49,16 +49,16 @@ pub(crate) fn ready(published: &[kubernetes::Condition]) -> Option<&kubernetes::
     published.iter().find(|condition| condition.type_ == READY)
 }
 
-/// Says whether a status says that its object is Ready.
+/// Returns whether the `Ready` condition is `True`.
 pub(crate) fn is_ready(published: &[kubernetes::Condition]) -> bool {
     ready(published).is_some_and(|condition| condition.status == ConditionStatus::True.as_str())
 }
 
-/// Returns what an object says about itself when it is not Ready, for a message of its dependants.
+/// Describes why an object is not Ready, for the messages of its dependants.
 pub(crate) fn own_words(published: &[kubernetes::Condition]) -> String {
     match ready(published) {
         Some(condition) => format!("{}: {}", condition.reason, condition.message),
-        None => "it has not been looked at yet".to_owned(),
+        None => "it has not been reconciled yet".to_owned(),
     }
 }
 
@@ -100,6 +100,6 @@ mod tests {
         assert!(is_ready(&first));
         assert_eq!(finish(&set, &first, Some(1), 1_761_999_999_000), first);
         assert_eq!(own_words(&first), "Succeeded: fine");
-        assert_eq!(own_words(&[]), "it has not been looked at yet");
+        assert_eq!(own_words(&[]), "it has not been reconciled yet");
     }
 }

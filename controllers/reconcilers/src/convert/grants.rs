@@ -17,7 +17,7 @@ use policy::{
 use crate::convert::selectors;
 use crate::place::NamespacedName;
 
-/// Returns the grants of a GitProvider and the words for its list. An absent list admits nobody.
+/// Returns the grants of a GitProvider and their description for messages. An absent list admits nobody.
 pub(crate) fn of_git_provider(
     place: &NamespacedName,
     provider: &GitProvider,
@@ -39,8 +39,7 @@ pub(crate) fn of_git_provider(
     )
 }
 
-/// Returns the grants of a GitBranch and the words for its list. The API server fills an absent list, so one
-/// that is absent all the same is its default.
+/// Returns the grants of a GitBranch and their description for messages. An absent list means the API server's default.
 pub(crate) fn of_git_branch(
     place: &NamespacedName,
     branch: &GitBranch,
@@ -63,7 +62,7 @@ pub(crate) fn of_git_branch(
     (holder("GitBranch", place, "spec.allowedGitTargets"), grants)
 }
 
-/// Returns the source grants of a KubeProvider and the words for its list, with the default of an absent one.
+/// Returns the source grants of a KubeProvider and their description for messages. An absent list means the default.
 pub(crate) fn of_kube_provider(
     place: &NamespacedName,
     provider: &KubeProvider,
@@ -87,7 +86,7 @@ pub(crate) fn of_kube_provider(
     )
 }
 
-/// Describes whoever asks: an object in a namespace of the control cluster, with that namespace's labels.
+/// Builds the consumer for an object in the control cluster, with the labels of its namespace.
 pub(crate) fn consumer(
     place: &NamespacedName,
     namespace: Option<&k8s_openapi::api::core::v1::Namespace>,

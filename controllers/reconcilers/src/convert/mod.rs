@@ -1,4 +1,4 @@
-//! Conversions at the border between the CRD types and the words of the domain.
+//! Conversions between the CRD types and the domain types.
 
 pub(crate) mod conditions;
 pub(crate) mod grants;

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use model::Millis;
 
-/// Converts wall time to the form that statuses hold, in whole seconds as Kubernetes writes them.
+/// Converts wall time to a status timestamp, in whole seconds as Kubernetes writes them.
 pub(crate) fn time(millis: Millis) -> Time {
     let seconds = i64::try_from(millis / 1000).unwrap_or(i64::MAX);
     Time(Timestamp::from_second(seconds).unwrap_or(Timestamp::MAX))
@@ -25,7 +25,7 @@ pub(crate) fn compact_date(millis: Millis) -> String {
     time(millis).0.strftime("%Y%m%d").to_string()
 }
 
-/// Parses what a condition holds; a text that is no time is taken for the beginning of all.
+/// Parses a condition's timestamp; an invalid one becomes the epoch.
 pub(crate) fn parse(text: &str) -> Time {
     Time(text.parse().unwrap_or(Timestamp::UNIX_EPOCH))
 }

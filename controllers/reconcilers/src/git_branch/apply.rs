@@ -1,4 +1,4 @@
-//! Writes the status of a GitBranch, its finalizer, and tells the fleet whether its writer runs.
+//! Writes the status and finalizer of a GitBranch, and starts or stops its writer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use crate::remote_access;
 use crate::signing;
 use crate::status::{self, Outcome};
 
-/// How often a writer that drains is looked at; its end also wakes the GitBranch.
+/// Poll interval while a writer drains. Its exit also wakes the GitBranch.
 pub(super) const WHILE_DRAINING: Duration = Duration::from_secs(1);
 
 pub(super) async fn apply(
@@ -40,7 +40,7 @@ pub(super) async fn apply(
     match decision.step {
         Step::HoldOn => return finalizer(context, &api, &observed.object, true).await,
         Step::LetGo => {
-            // No writer runs, so what an earlier process left is published by nobody.
+            // No writer is running, so nothing will publish what an earlier process left.
             if let Some(uid) = place::uid(observed.object.as_ref()) {
                 context.fleet.forget_branch(&observed.key, &uid).await?;
             }
@@ -87,7 +87,7 @@ pub(super) async fn apply(
     Ok(next.await)
 }
 
-/// Lets the writer of a GitBranch end, and tells the claim desk once it has.
+/// Stops the writer of a GitBranch, and releases the claim once it has exited.
 pub(super) async fn drain(
     context: &Context,
     key: &GitBranchKey,
@@ -125,8 +125,8 @@ async fn keep(
     Ok(())
 }
 
-/// A writer goes on while its GitProvider is not ready; what its commits are signed with follows the GitProvider all the
-/// same, so that none is made unsigned that should not be.
+/// A writer keeps running while its GitProvider is not ready. Its signing settings must still follow the GitProvider,
+/// so that no commit is wrongly left unsigned.
 async fn keep_signing(context: &Context, observed: &Observed) -> Result<(), Failure> {
     let (Some(place), Some(provider)) = (&observed.provider_place, &observed.provider) else {
         return Ok(());
@@ -136,7 +136,7 @@ async fn keep_signing(context: &Context, observed: &Observed) -> Result<(), Fail
     Ok(())
 }
 
-/// A writer goes on in the same way with the key of its journal, so that the condition tells what it does.
+/// Updates the journal key of such a writer too, so that the condition stays accurate.
 async fn keep_protected(context: &Context, observed: &Observed) -> Result<(), Failure> {
     if let Some(Ok(journal_key)) = &observed.journal_key {
         let journal_key = journal_key.clone();
@@ -145,8 +145,8 @@ async fn keep_protected(context: &Context, observed: &Observed) -> Result<(), Fa
     Ok(())
 }
 
-/// Describes the writer; `None` while the way to its server cannot even be described, which leaves a writer
-/// that runs as it is.
+/// Builds the writer's configuration; `None` if the remote endpoint cannot be built, which leaves a running writer
+/// unchanged.
 fn order(context: &Context, observed: &Observed, eligibility: &Eligibility) -> Option<BranchOrder> {
     let Eligibility::Admitted(candidate) = eligibility else {
         return None;
@@ -181,7 +181,7 @@ fn factory(endpoint: Endpoint) -> RemoteFactory {
     })
 }
 
-/// Puts the finalizer on or takes it off. Whatever comes of it, the object is looked at again at once.
+/// Adds or removes the finalizer. The object is always requeued immediately.
 async fn finalizer(
     context: &Context,
     api: &Api<GitBranch>,
@@ -206,7 +206,7 @@ async fn finalizer(
     {
         Ok(_) => {}
         Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => {}
-        Err(error) => return Err(Failure::api("a change of a finalizer")(error)),
+        Err(error) => return Err(Failure::api("a finalizer update")(error)),
     }
     let store = &context.stores.git_branches;
     Ok(Outcome::Outdated

@@ -1,4 +1,4 @@
-//! Which conditions a GitBranch has, and what is asked of the fleet. Pure.
+//! Decides the conditions of a GitBranch and the action for the fleet. Pure.
 
 use std::time::Duration;
 
@@ -15,30 +15,30 @@ use super::remote_status;
 use crate::convert::{conditions, times};
 use crate::settings::Settings;
 
-/// What follows.
+/// The result of the decide step.
 #[derive(Debug, PartialEq)]
 pub(super) struct Decision {
     pub(super) status: GitBranchStatus,
     pub(super) step: Step,
-    /// Whether `status.remote` goes out with a newer proof.
+    /// Whether `status.remote` is updated with a newer observation.
     pub(super) remote_is_fresh: bool,
     pub(super) next: Duration,
 }
 
-/// What is done besides the status.
+/// The action to take besides writing the status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
     /// Nothing.
     Nothing,
-    /// Put the finalizer on, before the writer starts.
+    /// Add the finalizer before the writer starts.
     HoldOn,
     /// Keep the writer running.
     Keep,
     /// Let the writer end.
     Drain,
-    /// The writer has ended: say so at the claim desk.
+    /// The writer has exited: release the claim.
     Released,
-    /// Take the finalizer off, so that the object goes away.
+    /// Remove the finalizer so that the object can be deleted.
     LetGo,
 }
 
@@ -121,14 +121,14 @@ fn evaluate(
             let message = match observed.claim {
                 ClaimState::GivesUp => format!(
                     "{message}; {}",
-                    waiting_writes(observed, "gives its branch up")
+                    waiting_writes(observed, "is releasing its branch")
                 ),
                 _ => message.clone(),
             };
             set.contribute(Verdict::Stalled, *reason, message);
         }
         Eligibility::Unready { message } => {
-            // The writer of a holder knows best what keeps it from publishing.
+            // For the owner of the branch, the writer's own error is the most precise.
             if observed.claim == ClaimState::Holds && observed.view.is_some() {
                 writer(observed, before, &mut set);
                 journal(observed, &mut set);
@@ -150,7 +150,7 @@ fn evaluate(
     set
 }
 
-/// What the push session and the claim desk say.
+/// Evaluates the push session check and the claim.
 fn claim(observed: &Observed, candidate: &policy::Candidate, set: &mut ConditionSet) {
     let failed = observed
         .proof
@@ -178,7 +178,7 @@ fn claim(observed: &Observed, candidate: &policy::Candidate, set: &mut Condition
             set.contribute(
                 Verdict::Progressing,
                 PROGRESSING,
-                waiting_writes(observed, "gives its branch up"),
+                waiting_writes(observed, "is releasing its branch"),
             );
         }
         ClaimState::Waits {
@@ -200,13 +200,13 @@ fn claim(observed: &Observed, candidate: &policy::Candidate, set: &mut Condition
     }
 }
 
-/// What the branch writer says.
+/// Evaluates the state of the branch writer.
 fn writer(observed: &Observed, before: &GitBranchStatus, set: &mut ConditionSet) {
     let Some(view) = observed.view.as_deref() else {
         set.contribute(
             Verdict::Progressing,
             PROGRESSING,
-            "the branch writer starts",
+            "the branch writer is starting",
         );
         return;
     };
@@ -234,7 +234,7 @@ fn writer(observed: &Observed, before: &GitBranchStatus, set: &mut ConditionSet)
             set.contribute(
                 Verdict::Progressing,
                 PROGRESSING,
-                "the branch writer looks at the remote",
+                "the branch writer is reading the remote",
             );
         }
         Publication::Healthy if recovers(view, before) => {
@@ -252,15 +252,15 @@ fn writer(observed: &Observed, before: &GitBranchStatus, set: &mut ConditionSet)
     }
 }
 
-/// Says whether accepted changes outlive a crash. It holds nothing up: without the journal a crash would cost the
-/// authors of what is not pushed, and nothing else.
+/// Reports whether accepted changes survive a crash. It never blocks mirroring: without the journal, a crash loses only
+/// the authors of unpushed changes.
 fn journal(observed: &Observed, set: &mut ConditionSet) {
     let state = observed.view.as_deref().map(|view| &view.journal);
     let (status, reason, message) = match (state, &observed.journal_key) {
         (None | Some(JournalState::Off), _) => return,
         (Some(JournalState::Unread { since }), _) => {
             let text = format!(
-                "not read since {}, and nothing is mirrored before it is: repair the disk, or stop the other process that uses the same data folder",
+                "not read since {}, and nothing is mirrored until it can be read: repair the disk, or stop the other process that uses the same data directory",
                 times::text(*since)
             );
             let reason = Reason::StorageUnavailable;
@@ -312,7 +312,7 @@ fn of_error(fault: PublicationErrorKind) -> (Verdict, &'static str) {
     }
 }
 
-/// Says whether the writer still publishes what it held while the parent was missing.
+/// Returns whether the writer still publishes what it held while the parent was missing.
 fn recovers(view: &BranchView, before: &GitBranchStatus) -> bool {
     let reason = conditions::ready(&before.conditions).map(|ready| ready.reason.as_str());
     let was_missing = [

@@ -1,4 +1,4 @@
-//! Whether a GitBranch may claim its branch, and what it says at the claim desk. Pure.
+//! Decides whether a GitBranch may claim its branch, and its request to the claim registry. Pure.
 
 use crds::conditions::Reason;
 use model::{BranchName, RepositoryId, RepositoryUrl};
@@ -15,18 +15,18 @@ use crate::place::{created_at, is_leaving, uid};
 pub(super) enum Eligibility {
     /// It is being deleted.
     Leaving,
-    /// A person has to change something first.
+    /// Needs user action.
     Refused {
         reason: &'static str,
         message: String,
     },
-    /// What it depends on is not ready, and comes back by itself.
+    /// A dependency is not ready; it recovers automatically.
     Unready { message: String },
-    /// It may.
+    /// It may claim the branch.
     Admitted(Box<Candidate>),
 }
 
-/// Judges everything that does not take the network.
+/// Runs every check that needs no network.
 pub(super) fn eligibility(observed: &Observed) -> Eligibility {
     if is_leaving(observed.object.as_ref()) {
         return Eligibility::Leaving;
@@ -87,11 +87,11 @@ fn provider_missing(observed: &Observed) -> String {
         Some(place) => place.to_string(),
         None => observed.object.spec.git_provider_ref.name.clone(),
     };
-    format!("GitProvider {named} does not exist; create it, and this GitBranch goes on by itself")
+    format!("GitProvider {named} does not exist; create it, and this GitBranch recovers automatically")
 }
 
-/// Says what to tell the claim desk. A holder keeps its branch through every failure of the network or the
-/// credential; only a lost grant or a deletion takes it away.
+/// Returns the request for the claim registry. An owner keeps its branch through network and credential failures; only
+/// a revoked grant or a deletion releases it.
 pub(super) fn question(
     observed: &Observed,
     eligibility: &Eligibility,

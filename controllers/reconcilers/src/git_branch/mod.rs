@@ -1,4 +1,4 @@
-//! GitBranch: claims a branch of a repository, proves the credential, and keeps the branch writer.
+//! GitBranch: claims a branch of a repository, verifies the credential, and runs the branch writer.
 
 mod apply;
 mod decide;
@@ -25,17 +25,17 @@ use crate::proof::Proof;
 /// Reconciles GitBranches.
 pub(crate) struct GitBranches(pub(crate) Arc<Context>);
 
-/// What is remembered about one GitBranch.
+/// In-memory state kept between reconciles of one object.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     proof: Option<Proof>,
     /// When `status.remote` was last written, in wall time.
     remote_written_at: Option<Millis>,
-    /// The incarnation that was last seen.
+    /// The UID of the object that this state belongs to.
     uid: Option<Uid>,
     /// Whether a writer was asked for.
     kept: bool,
-    /// Whether the writer was asked to end on an earlier look, so that the directory has had time to follow.
+    /// Whether an earlier reconcile stopped the writer, so the directory has had time to reflect it.
     retired: bool,
 }
 
@@ -76,7 +76,7 @@ impl Kind for GitBranches {
 }
 
 impl GitBranches {
-    /// An object that is gone without its finalizer still gives its branch up in order.
+    /// Releases the branch cleanly even if the object was deleted without its finalizer.
     async fn vanished(&self, key: &GitBranchKey, memory: &mut Memory) -> Result<Next, Failure> {
         let state = self
             .0

@@ -1,4 +1,4 @@
-//! Reads what a GitBranch depends on, proves its credential when it is time, and looks at its writer.
+//! Reads the dependencies and the writer of a GitBranch, and verifies its credential when due.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::place::NamespacedName;
 use crate::proof::ProofError;
 use crate::remote_access::{self, Access, AccessError, Ask};
 
-/// Everything that the decision needs.
+/// The input of the decide step.
 pub(super) struct Observed {
     pub(super) place: NamespacedName,
     pub(super) key: GitBranchKey,
@@ -29,21 +29,21 @@ pub(super) struct Observed {
     pub(super) target_count: usize,
     pub(super) request: Option<String>,
     pub(super) now: Millis,
-    /// The push session, as last tried; `None` when it may not be tried.
+    /// The last push session check; `None` if the check is not allowed.
     pub(super) proof: Option<Proven>,
-    /// Where the claim stands after it was asked for.
+    /// The state of the claim after the request.
     pub(super) claim: ClaimState,
     /// What the writer last published; `None` while none runs.
     pub(super) view: Option<Arc<BranchView>>,
     /// When `status.remote` was last written, as far as this process knows.
     pub(super) remote_written_at: Option<Millis>,
-    /// What sensitive content is kept with, or why it is not; `None` while the branch is not held.
+    /// The key for sensitive journal content, or why there is none; `None` while the branch is not owned.
     pub(super) journal_key: Option<Result<JournalKey, String>>,
     /// Whether the writer that was told to end is known to have ended.
     pub(super) drained: bool,
 }
 
-/// A push session that was tried, and the way to the server.
+/// A push session check and the endpoint that it used.
 #[derive(Clone)]
 pub(super) struct Proven {
     pub(super) access: Option<Access>,
@@ -83,8 +83,8 @@ pub(super) fn objects(
     }
 }
 
-/// Opens a push session if the GitBranch is admitted and none stands. A grant is checked before the
-/// credential is ever used.
+/// Opens a push session if the GitBranch is admitted and has no valid result. Grants are checked before the credential
+/// is ever used.
 pub(super) async fn proof(
     context: &Context,
     observed: &Observed,
@@ -116,7 +116,7 @@ pub(super) async fn proof(
     }))
 }
 
-/// Gets what sensitive content of the journal is encrypted with. Without it the branch is mirrored all the same.
+/// Gets the key that encrypts sensitive journal content. The branch is mirrored even without it.
 pub(super) async fn journal_key(
     context: &Context,
     claim: &ClaimState,
@@ -132,7 +132,7 @@ pub(super) async fn journal_key(
     }
 }
 
-/// Looks at the writer, last of all, so that the decision is made on what it published most recently.
+/// Reads the writer's view last, so that the decision uses the most recent one.
 pub(super) fn writer(context: &Context, observed: &mut Observed, memory: &Memory) {
     let directory = context.fleet.directory().now();
     observed.view = directory

@@ -1,4 +1,4 @@
-//! `status.remote`: where the branch is, at most once a minute. Pure.
+//! `status.remote`: the tip of the branch, updated at most once a minute. Pure.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use policy::status_floor::{self, FloorDecision};
 use super::observe::Observed;
 use crate::convert::times;
 
-/// What becomes of `status.remote`.
+/// The next value of `status.remote`.
 #[derive(Debug, PartialEq)]
 pub(super) struct RemoteStatus {
     pub(super) remote: Option<Remote>,
-    /// Whether a newer proof goes out, so that the floor starts over.
+    /// Whether a newer observation is published, which restarts the rate limit.
     pub(super) fresh: bool,
-    /// How long until a proof that waits may go out.
+    /// Time until a delayed observation may be published.
     pub(super) wait: Option<Duration>,
 }
 
@@ -59,8 +59,8 @@ pub(super) fn remote(
     }
 }
 
-/// Reads back what the status holds. Its repository is the one beside it; one that cannot be told from the
-/// present one by name is the present one.
+/// Parses the observation in the status. It belongs to `status.repository`; a repository with the same name as the
+/// current one counts as the current one.
 fn published(
     remote: &Remote,
     status: &GitBranchStatus,
@@ -84,7 +84,7 @@ fn proved(view: &BranchView) -> Option<RemoteProof> {
     Some(RemoteProof {
         repository: view.repository.clone(),
         commit: base.commit.clone(),
-        // A status holds whole seconds, and equal proofs have to compare equal.
+        // A status has whole seconds, and equal observations must compare equal.
         verified_at: base.proved_at / 1000 * 1000,
     })
 }

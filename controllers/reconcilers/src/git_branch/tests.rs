@@ -424,7 +424,7 @@ fn a_branch_whose_journal_is_not_read_yet_is_not_ready_and_says_why() {
     let status = decision(&observed).status;
     let ready = conditions::ready(&status.conditions).unwrap();
     assert!(
-        ready.message.contains("nothing is mirrored before it is"),
+        ready.message.contains("nothing is mirrored until it can be read"),
         "{}",
         ready.message
     );

@@ -1,5 +1,5 @@
-//! A GitBranch is woken by itself, its GitProvider, the labels of its namespace, the coming and going of
-//! GitTargets that name it, its writer, and its rivals at the claim desk.
+//! A GitBranch is woken by itself, its GitProvider, the labels of its namespace, the creation and deletion of
+//! GitTargets that name it, its writer, and competing claims.
 
 use crds::{GitBranch, GitProvider, GitTarget};
 

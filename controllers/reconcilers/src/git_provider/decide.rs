@@ -1,4 +1,4 @@
-//! Which conditions a GitProvider has.
+//! Decides the conditions of a GitProvider.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::convert::{conditions, times};
 use crate::remote_access::AccessError;
 use crate::signing::SigningError;
 
-/// What follows.
+/// The result of the decide step.
 #[derive(Debug, PartialEq)]
 pub(super) struct Decision {
     pub(super) status: GitProviderStatus,

@@ -1,4 +1,4 @@
-//! GitProvider: can this repository be reached with this credential?
+//! GitProvider: checks that the repository is reachable with the credential.
 
 mod apply;
 mod decide;
@@ -17,7 +17,7 @@ use crate::signing::KnownKey;
 /// Reconciles GitProviders.
 pub(crate) struct GitProviders(pub(crate) Arc<Context>);
 
-/// What is remembered about one GitProvider.
+/// In-memory state kept between reconciles of one object.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     proof: Option<Proof>,

@@ -1,4 +1,4 @@
-//! Reads the GitProvider and its Secret, and asks the server when it is time.
+//! Reads the GitProvider and its Secret, and checks the Git server when due.
 
 use std::sync::Arc;
 
@@ -13,16 +13,16 @@ use crate::proof::Proof;
 use crate::remote_access::{self, AccessError, Ask};
 use crate::signing::{self, SigningError};
 
-/// Everything that the decision needs.
+/// The input of the decide step.
 #[derive(Debug)]
 pub(super) struct Observed {
     pub(super) object: Arc<GitProvider>,
     pub(super) now: Millis,
-    /// What the server said, or why it could not be asked.
+    /// The result of the check, or why it could not run.
     pub(super) proof: Result<Proof, AccessError>,
     /// The public half of the key that commits are signed with, or why there is none; `None` when they are not signed.
     pub(super) signing: Option<Result<String, SigningError>>,
-    /// A request for a fresh look that this look answers.
+    /// The reconcile request that this reconcile handles.
     pub(super) request: Option<String>,
 }
 

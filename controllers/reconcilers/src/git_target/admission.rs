@@ -1,4 +1,4 @@
-//! Whether a GitTarget may write its folder and mirror its source, and what is mirrored then. Pure.
+//! Decides whether a GitTarget may write its folder and mirror its source, and what it mirrors. Pure.
 
 use std::collections::BTreeSet;
 
@@ -17,15 +17,14 @@ use crate::kube_provider::route;
 use crate::place::{NamespacedName, created_at, is_leaving, uid};
 use crate::watch_rule::selection::{self, SourceAccess};
 
-/// What a target that both grants admit refers to.
+/// The objects that a target refers to, once both grants admit it.
 struct Admitted<'a> {
     branch: &'a NamespacedName,
     provider: (&'a NamespacedName, &'a KubeProvider),
     access: SourceAccess,
 }
 
-/// Returns what should be mirrored, or what is wrong with the configuration. The order's generation is
-/// whoever sends it to set.
+/// Returns what to mirror, or the configuration error. The caller sets the order's generation.
 pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     let Admitted {
         branch,
@@ -134,10 +133,10 @@ fn admit(target: &Candidate) -> Result<Admitted<'_>, TargetProblem> {
 }
 
 fn bad_reference(field: &str) -> TargetProblem {
-    TargetProblem::InvalidConfig(vec![format!("{field} names nothing that can exist")])
+    TargetProblem::InvalidConfig(vec![format!("{field} is not a valid object reference")])
 }
 
-/// Returns the folder that a target holds; one that is not admitted holds none.
+/// Returns the folder that a target owns; one that is not admitted owns none.
 fn claim(target: &Candidate) -> Option<PathClaim> {
     let admitted = admit(target)
         .ok()

@@ -21,7 +21,7 @@ pub(super) async fn apply(
     let object = observed.subject.object.as_ref();
     let mut before = object.status.clone().unwrap_or_default();
     if before.conditions == decision.status.conditions {
-        // They are most of a status, a commit leaves them as they are, and only what differs is written or told.
+        // Conditions are most of a status and a commit does not change them; only differences are written or reported.
         before.conditions.clear();
         decision.status.conditions.clear();
     }

@@ -1,4 +1,4 @@
-//! The settings of a GitTarget in the words of the branch writer. Pure.
+//! Converts the settings of a GitTarget to those of the branch writer. Pure.
 
 use std::collections::BTreeSet;
 
@@ -9,13 +9,13 @@ use crds::git_target::PruneMode;
 use manifests::Placement;
 use model::{FolderPath, Millis, Sensitivity, TargetKey};
 
-/// The silence after which a window closes when nothing is said.
+/// Default idle timeout of a commit window.
 const DEFAULT_IDLE: Millis = 5_000;
-/// How long a window stays open when nothing is said.
+/// Default maximum duration of a commit window.
 const DEFAULT_LONGEST: Millis = 60_000;
 
-/// Reads the settings, or lists everything that is wrong with them. Placement is judged against the types that
-/// hold secrets; for whom they are encrypted, and what feeds the folder, is not known here.
+/// Parses the settings, or returns every error. Placement is validated against the sensitive types; recipients and
+/// rules are not known here.
 pub(super) fn read(
     key: &TargetKey,
     target: &GitTarget,
@@ -72,7 +72,7 @@ fn window(target: &GitTarget) -> CommitWindow {
     CommitWindow { idle, longest }
 }
 
-/// Returns which absences remove a document.
+/// Returns the prune mode.
 pub fn prune(target: &GitTarget) -> manifests::PruneMode {
     let mode = target.spec.prune.as_ref().and_then(|prune| prune.mode);
     match mode.unwrap_or(PruneMode::OnEvent) {
@@ -97,10 +97,11 @@ pub fn kustomize(target: &GitTarget) -> manifests::kustomize::WriteOptions {
     }
 }
 
-/// Reads where new documents go.
+/// Parses the placement of new documents.
 ///
 /// # Errors
-/// Returns every fault of the declaration, with the field that it stands in.
+///
+/// Returns every error, each with its field.
 pub fn placement(
     target: &GitTarget,
     sensitivity: &Sensitivity,

@@ -1,4 +1,4 @@
-//! Which conditions a GitTarget has, and what is asked of the fleet. Pure.
+//! Decides the conditions of a GitTarget and the action for the fleet. Pure.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use crate::convert::{conditions, times};
 use crate::place::is_leaving;
 use crate::settings::Settings;
 
-/// How long a fresh snapshot of a collection is given before it is asked for again.
+/// Time to wait for a snapshot of a collection before requesting it again.
 pub(super) const RESYNC_TIMEOUT: Millis = 30_000;
 
-/// What follows.
+/// The result of the decide step.
 #[derive(Debug, PartialEq)]
 pub(super) struct Decision {
     pub(super) status: GitTargetStatus,
@@ -38,7 +38,7 @@ pub(super) struct Decision {
 pub(super) enum Mirror {
     /// Leave it as it is.
     Unchanged,
-    /// Mirror like this.
+    /// Mirror with this configuration.
     Start(Box<MirrorOrder>),
     /// Stop.
     Stop,
@@ -84,7 +84,7 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
     }
 }
 
-/// Says whether a running mirror has to list everything again: on request, and when `prune.mode` becomes `Always`. A
+/// Returns whether a running mirror has to list everything again: on request, and when `prune.mode` becomes `Always`. A
 /// mirror that starts lists everything anyway.
 fn needs_relist(observed: &Observed, order: Option<&MirrorOrder>) -> bool {
     let (Some(before), Some(now)) = (&observed.order, order) else {
@@ -94,7 +94,7 @@ fn needs_relist(observed: &Observed, order: Option<&MirrorOrder>) -> bool {
     observed.request.is_some() || (sweeps(now) && !sweeps(before))
 }
 
-/// Compares what should be asked of the fleet with what was asked; only a difference counts as a new order.
+/// Compares the desired order with the last one sent; only a difference is a new order.
 fn start_or_keep(observed: &Observed, order: &MirrorOrder) -> Mirror {
     let same = observed.order.as_ref().is_some_and(|asked| {
         let order = MirrorOrder {
@@ -143,7 +143,7 @@ fn evaluate(
         set.succeed_with(Reason::Succeeded.as_str(), message);
     }
     if observed.subject.object.spec.applier_claim_ref.is_some() {
-        let message = "applier claims are not served by this version; the applier applies on its own schedule";
+        let message = "applier claims are not implemented in this version; the applier applies on its own schedule";
         let type_ = ConditionType::ApplierClaimReady.as_str();
         set.note(
             type_,
@@ -155,7 +155,7 @@ fn evaluate(
     set
 }
 
-/// Collects every gate. What a target that is not valid refers to is not looked at.
+/// Collects every gate. The references of an invalid target are not checked.
 fn readiness(
     observed: &Observed,
     problem: Option<TargetProblem>,
@@ -184,7 +184,7 @@ fn readiness(
             SourceGate::NotChecked
         },
         streams: match gates::streams(observed, rules) {
-            // An order that goes out now is not answered by what the boards say.
+            // The board does not yet reflect an order that is being sent now.
             policy::StreamGate::Streams { .. } | policy::StreamGate::NothingServed if !answered => {
                 policy::StreamGate::NotStarted
             }

@@ -1,4 +1,4 @@
-//! What each gate of a GitTarget says, read from the boards of its branch writer and its source. Pure.
+//! Derives the gates of a GitTarget from the views of its branch writer and source. Pure.
 
 use board::{
     ApiHealth, CollectionProgress, FolderState, IntakeState, Publication, StreamState, TargetView,
@@ -77,7 +77,7 @@ pub(super) fn source(observed: &Observed) -> SourceGate {
         ApiHealth::Reachable { .. } => SourceGate::Reachable,
         ApiHealth::Unreachable { since, message } => SourceGate::Unreachable {
             message: format!(
-                "the source cluster does not answer since {}: {message}",
+                "the source cluster has been unreachable since {}: {message}",
                 times::text(*since)
             ),
         },
@@ -90,7 +90,7 @@ pub(super) fn source(observed: &Observed) -> SourceGate {
     }
 }
 
-/// Returns the streams that answer the order that stands; older ones say nothing about it.
+/// Returns the streams of the current order, ignoring those of older ones.
 pub(super) fn current_streams(observed: &Observed) -> Option<&board::TargetStreams> {
     let streams = observed
         .source_view

@@ -1,4 +1,4 @@
-//! What the folder of a GitTarget resolved to, and since when. Pure.
+//! The layout of a GitTarget's folder, and when it was first seen. Pure.
 
 use board::LayoutView;
 use crds::git_target::{PlacementMode, PlacementStatus};
@@ -13,8 +13,8 @@ pub(super) fn known(observed: &Observed) -> Option<&LayoutView> {
     gates::target_view(observed)?.layout.as_ref()
 }
 
-/// Returns the stanza of the status. A branch writer that only looked for the first time does not know how long
-/// the folder has been so; what the status says about that stands as long as the rest of it does (RF-5).
+/// Returns `status.placement`. After its first scan a branch writer does not know how old the layout is, so the time
+/// and commit in the status are kept while the layout is unchanged.
 pub(super) fn placement(
     observed: &Observed,
     before: Option<PlacementStatus>,
@@ -40,7 +40,7 @@ pub(super) fn placement(
     before.filter(stands).or(Some(resolved))
 }
 
-/// Spells a layout, without since when it is so.
+/// Converts a layout, without its time and commit.
 fn resolution(layout: &Layout) -> PlacementStatus {
     let root = layout.render_root();
     let bases = root.map(|root| root.read_only_bases.clone());

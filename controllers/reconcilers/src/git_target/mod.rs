@@ -1,4 +1,4 @@
-//! GitTarget: everything that has to be true before a folder mirrors a cluster, and how far it is.
+//! GitTarget: checks the preconditions for mirroring a cluster into a folder, and reports progress.
 
 mod admission;
 mod apply;
@@ -30,18 +30,18 @@ use crate::place::{self, NamespacedName};
 /// Reconciles GitTargets.
 pub(crate) struct GitTargets(pub(crate) Arc<Context>);
 
-/// What is remembered about one GitTarget.
+/// In-memory state kept between reconciles of one object.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
-    /// The incarnation that all of this is about.
+    /// The UID of the object that this state belongs to.
     uid: Option<Uid>,
-    /// What the fleet was last asked for; `None` when it was asked to stop, or for nothing.
+    /// The last order sent to the fleet; `None` before the first one and after a stop.
     order: Option<MirrorOrder>,
     /// Counts the orders.
     generation: u64,
     /// When a fresh snapshot of a collection was last asked for, in wall time.
     resynced: BTreeMap<Collection, Millis>,
-    /// When the log last said what a person still has to do, in wall time.
+    /// When the reminder was last logged, in wall time.
     reminded: Option<Millis>,
 }
 
@@ -67,7 +67,7 @@ impl Kind for GitTargets {
             &memory.order,
         ) {
             (Ok(prepared), _) => prepared,
-            // What runs can be stopped whether its keys can be read or not.
+            // A running mirror can be stopped even if its keys cannot be read.
             (Err(failure), Some(order)) => {
                 tracing::warn!(target = %place, "cannot read the keys of spec.encryption: {failure}");
                 Prepared::as_before(order.encryption.as_ref())
@@ -82,7 +82,7 @@ impl Kind for GitTargets {
 }
 
 impl GitTargets {
-    /// Says in the log now and then what a person still has to do about the keys.
+    /// Periodically logs the reminder about the keys.
     fn remind(&self, place: &NamespacedName, encryption: &Prepared, memory: &mut Memory) {
         let Some(reminder) = &encryption.reminder else {
             return;
@@ -95,7 +95,7 @@ impl GitTargets {
         }
     }
 
-    /// A new object of an old name inherits nothing: neither watches nor what is known of the folder.
+    /// A recreated object inherits neither the watches nor the folder state of its predecessor.
     async fn begin_anew(
         &self,
         place: &NamespacedName,

@@ -1,4 +1,4 @@
-//! Reads the GitTarget, what it refers to (its Secret was read before), its rivals for the folder, its rules, and the actors' boards.
+//! Reads the GitTarget, its references, competing targets, rules and actor views. Its Secret is read beforehand.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::convert::grants;
 use crate::place::NamespacedName;
 use crate::watch_rule::Rule;
 
-/// Everything that the decision needs.
+/// The input of the decide step.
 pub(super) struct Observed {
     pub(super) subject: Candidate,
     pub(super) key: TargetKey,
@@ -27,7 +27,7 @@ pub(super) struct Observed {
     /// Every KubeProvider: any of them may carry the audit route of this target's.
     pub(super) providers: Vec<Arc<KubeProvider>>,
     pub(super) rules: Vec<Rule>,
-    /// For whom sensitive objects are encrypted.
+    /// The resolved encryption state.
     pub(super) encryption: Prepared,
     /// The types that hold secrets.
     pub(super) sensitivity: Sensitivity,

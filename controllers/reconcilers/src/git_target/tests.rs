@@ -244,7 +244,7 @@ fn until_its_replay_is_in_git_it_says_how_far_it_is() {
     assert_eq!(shown(&decided, "Ready"), "False Progressing");
     assert_eq!(
         message(&decided),
-        "first replay: everything is committed and waits for its push"
+        "first replay: everything is committed and waiting to be pushed"
     );
     let queued = at(CollectionProgress::Queued, StreamState::Streaming);
     assert_eq!(

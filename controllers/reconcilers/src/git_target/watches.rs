@@ -1,5 +1,5 @@
-//! A GitTarget is woken by itself, its GitBranch, its KubeProvider, the labels of namespaces, its WatchRules,
-//! the coming and going of other targets on its branch, and both of its actors.
+//! A GitTarget is woken by itself, its GitBranch, its KubeProvider, the labels of namespaces, its WatchRules, the
+//! creation and deletion of other targets on its branch, and both of its actors.
 
 use std::collections::BTreeSet;
 
@@ -75,7 +75,7 @@ pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
     all.into_iter().collect()
 }
 
-/// What a target repeats of a condition.
+/// The parts of a condition that a target copies.
 fn own_ready(
     ready: &k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition,
 ) -> (String, String, String) {

@@ -14,8 +14,8 @@ use crate::kube_access;
 use crate::rate_limit::RateLimit;
 use crate::status::{self, Outcome};
 
-/// Makes the client of a connection that the fleet does not have yet, so that a kubeconfig that makes none is
-/// seen before the status is decided. No connection is opened.
+/// Creates the client for a new connection, so that an unusable kubeconfig is detected before the status is decided. No
+/// connection is opened.
 pub(super) async fn prepare_client(observed: &mut Observed, memory: &Memory) {
     let known = observed.connection.stamp() == memory.stamp.as_deref();
     let Connection::KubeConfig { config, client, .. } = &mut observed.connection else {
@@ -42,7 +42,7 @@ pub(super) async fn apply(
     let before = object.status.clone().unwrap_or_default();
     let api: Api<crds::KubeProvider> = context.api(&observed.place);
     let outcome = status::write(&api, object, &before, &decision.status).await?;
-    // A source that must not run ends whatever became of the status.
+    // A source that must not run is stopped even if the status write failed.
     if decision.usable {
         keep(context, observed, memory).await?;
     } else {

@@ -100,7 +100,7 @@ fn serving_providers<'a>(
     providers.filter(serves).map(Wake::KubeProvider).collect()
 }
 
-/// Returns the namespaces that the provider lends to its GitTargets.
+/// Returns the namespaces that the provider grants to its GitTargets.
 fn scopes(stores: &Stores, observed: &Observed) -> BTreeSet<Scope> {
     let mut scopes = BTreeSet::new();
     for target in crate::context::places(stores.targets_through(&observed.place)) {
@@ -130,7 +130,7 @@ async fn serve(
         return stopped(Reason::Unreachable, unusable);
     };
     if wanted.is_empty() {
-        let message = "no GitTarget that mirrors through this KubeProvider is lent a namespace";
+        let message = "no GitTarget that mirrors through this KubeProvider is granted a namespace";
         return stopped(Reason::NothingToWatch, message);
     }
     let running = context.request_sources.borrow().get(provider).cloned();

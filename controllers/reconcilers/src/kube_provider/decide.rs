@@ -1,4 +1,4 @@
-//! Which conditions a KubeProvider has, and whether a source runs for it. Pure.
+//! Decides the conditions of a KubeProvider and whether its source runs. Pure.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::settings::Settings;
 /// Secrets are not watched, so a kubeconfig is re-read this often: a rotation is seen within 30 seconds.
 const KUBECONFIG_POLL_INTERVAL: Duration = Duration::from_secs(25);
 
-/// What follows.
+/// The result of the decide step.
 #[derive(Debug, PartialEq)]
 pub(super) struct Decision {
     pub(super) status: KubeProviderStatus,
@@ -90,7 +90,7 @@ fn validated(observed: &Observed, settings: &Settings, set: &mut ConditionSet) {
     );
 }
 
-/// A route that another namespace holds leaves `Validated` what the credential earned.
+/// A route conflict does not change `Validated`, which reflects only the credential.
 fn audit_route(observed: &Observed, set: &mut ConditionSet) -> Option<String> {
     let route = match route::of(&observed.place, &observed.object) {
         Ok(route) => route,

@@ -1,4 +1,4 @@
-//! What a kubeconfig may do, checked before it is used and without dialling the cluster. Pure.
+//! Validates a kubeconfig before use, without contacting the cluster. Pure.
 
 use crds::conditions::Reason;
 use kube::config::{AuthInfo, Cluster, Kubeconfig};
@@ -6,17 +6,17 @@ use kube::config::{AuthInfo, Cluster, Kubeconfig};
 use crate::kube_access;
 use crate::settings::KubeConfigPolicy;
 
-/// Why a kubeconfig is not used. No text holds anything of its content but the names of fields.
+/// Why a kubeconfig is rejected. Messages contain field names, never values.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum KubeConfigError {
-    #[error("Secret {0} does not exist; create it, and it is found by itself")]
+    #[error("Secret {0} does not exist; create it, and it is picked up automatically")]
     SecretNotFound(String),
     #[error("Secret {secret} has no key {keys}; put the kubeconfig there")]
     KeyNotFound { secret: String, keys: String },
     #[error("it is not a kubeconfig that can be used: {0}")]
     Invalid(&'static str),
     #[error(
-        "it runs a program to obtain a credential ({0}); write a token or a client certificate instead"
+        "it runs a credential plugin ({0}); write a token or a client certificate instead"
     )]
     ExecNotAllowed(&'static str),
     #[error("it sets insecure-skip-tls-verify; write certificate-authority-data instead")]

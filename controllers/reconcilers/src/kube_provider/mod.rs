@@ -1,4 +1,4 @@
-//! KubeProvider: may this connection be used, and is what it says a connection at all?
+//! KubeProvider: validates and authorizes the connection to a cluster.
 
 mod apply;
 mod audit_facts;
@@ -23,7 +23,7 @@ use crate::place::NamespacedName;
 /// Reconciles KubeProviders.
 pub(crate) struct KubeProviders(pub(crate) Arc<Context>);
 
-/// What is remembered about one KubeProvider.
+/// In-memory state kept between reconciles of one object.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     /// The connection that the fleet was given.

@@ -1,4 +1,4 @@
-//! Reads the KubeProvider, everybody who carries its audit route, and its kubeconfig.
+//! Reads the KubeProvider, its kubeconfig, and the providers that may share its audit route.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::failure::Failure;
 use crate::place::NamespacedName;
 use crate::rate_limit::RateLimit;
 
-/// Everything that the decision needs.
+/// The input of the decide step.
 pub(super) struct Observed {
     pub(super) place: NamespacedName,
     pub(super) key: KubeProviderKey,
@@ -36,12 +36,12 @@ pub(super) enum Connection {
         config: Box<Kubeconfig>,
         client: Option<Client>,
     },
-    /// Not at all.
+    /// The connection is unusable.
     Unusable(KubeConfigError),
 }
 
 impl Connection {
-    /// Names the connection, so that another one has another name.
+    /// Identifies the connection; the value changes whenever the connection does.
     pub(super) fn stamp(&self) -> Option<&str> {
         match self {
             Self::InCluster { stamp } | Self::KubeConfig { stamp, .. } => Some(stamp),
@@ -75,7 +75,7 @@ async fn connection(
     place: &NamespacedName,
     object: &KubeProvider,
 ) -> Result<Connection, Failure> {
-    // A provider that is deleted and made again is a new connection, so its own incarnation counts too.
+    // A recreated provider is a new connection, so its UID is included.
     let mut own = object.uid().unwrap_or_default();
     // Watches read the facts of one route, so another route needs new ones.
     if let (Some(_), Ok(route)) = (

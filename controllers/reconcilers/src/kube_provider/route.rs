@@ -1,4 +1,4 @@
-//! Which namespace holds the audit route of a KubeProvider. Pure.
+//! Decides which namespace owns the audit route of a KubeProvider. Pure.
 
 use crds::KubeProvider;
 use model::{KubeProviderKey, Namespace};

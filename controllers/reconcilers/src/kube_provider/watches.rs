@@ -1,4 +1,4 @@
-//! A KubeProvider is woken by itself, and by every provider that carries its route, came to it or left it.
+//! A KubeProvider is woken by itself, and by every provider that uses, adopts or leaves its audit route.
 
 use std::collections::BTreeSet;
 

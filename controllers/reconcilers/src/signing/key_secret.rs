@@ -1,4 +1,4 @@
-//! What a Secret with a signing key holds. Pure, but for the randomness of a new key.
+//! Parses and fills a Secret with a signing key. Pure, except for key generation.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ const PUBLIC: &str = "signing.pub";
 /// The entry with the passphrase of an encrypted key.
 const PASSPHRASE: &str = "passphrase";
 
-/// Names the version of a Secret.
+/// Identifies one version of an object.
 pub(super) fn version(secret: &Secret) -> String {
     format!(
         "{}/{}",
@@ -27,7 +27,7 @@ pub(super) fn version(secret: &Secret) -> String {
     )
 }
 
-/// Says whether the Secret has no key; an empty entry is none.
+/// Returns whether the Secret has no key; an empty entry is none.
 pub(super) fn lacks_key(secret: &Secret) -> bool {
     entry(secret, KEY).is_none_or(|bytes| bytes.trim_ascii().is_empty())
 }
@@ -56,8 +56,7 @@ pub(super) fn empty(place: &NamespacedName) -> Secret {
     }
 }
 
-/// Puts a new key into a Secret that has none, encrypted with the passphrase that stands there, and returns the public
-/// half too.
+/// Adds a new key to a Secret that has none, encrypted with the Secret's passphrase, and also returns the public key.
 pub(super) fn with_new_key(mut secret: Secret) -> Result<(Secret, String), SigningKeyError> {
     let passphrase = passphrase(&secret).map_err(|(_, error)| error)?;
     let NewSigningKey { key, pem } = SigningKey::generate(&mut rand::rng(), passphrase.as_ref())?;

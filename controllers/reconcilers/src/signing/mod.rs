@@ -1,5 +1,5 @@
-//! The key that the commits of a GitProvider are signed with: `key_secret` reads one out of a Secret and puts a new one
-//! in, pure; this file talks to the API server, and gives branch writers a way to ask for the key before they commit.
+//! The commit signing key of a GitProvider. `key_secret` parses and fills the Secret; this file calls the API server
+//! and lets branch writers fetch the key before they commit.
 
 mod key_secret;
 #[cfg(test)]
@@ -23,33 +23,33 @@ use crate::place::{NamespacedName, is_leaving};
 
 /// How long a branch writer waits for its Secret before it goes on with the key that it knows.
 const LONGEST_READ: Duration = Duration::from_secs(10);
-/// What an API server answers to a change of an immutable Secret.
+/// HTTP status for an update of an immutable Secret.
 const INVALID: u16 = 422;
 
-/// A key, and the version of the Secret that it came from. Opening an encrypted key takes long, so it is done once.
+/// A cached key and the version of its Secret. Decrypting a key is slow, so it is done once.
 #[derive(Debug, Clone)]
 pub(crate) struct KnownKey {
     version: String,
     pub(crate) key: Arc<SigningKey>,
 }
 
-/// Why commits cannot be signed. The texts show nothing of a key.
+/// Why commits cannot be signed. Messages contain no key material.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SigningError {
-    #[error("spec.commit.signing.secretRef names nothing that can exist; correct the name")]
+    #[error("spec.commit.signing.secretRef is not a valid Secret name; correct the name")]
     BadReference,
     #[error(
-        "commits are to be signed and Secret {0} does not exist; create it with an entry signing.key, or set \
+        "commit signing is enabled but Secret {0} does not exist; create it with an entry signing.key, or set \
          spec.commit.signing.generateWhenMissing"
     )]
     SecretNotFound(NamespacedName),
     #[error(
-        "commits are to be signed and Secret {0} has no entry signing.key; add a private key, or set \
+        "commit signing is enabled but Secret {0} has no entry signing.key; add a private key, or set \
          spec.commit.signing.generateWhenMissing"
     )]
     KeyNotFound(NamespacedName),
     #[error(
-        "commits are to be signed and the key in entry {entry} of Secret {secret} cannot be used: {problem}"
+        "commit signing is enabled but the key in entry {entry} of Secret {secret} cannot be used: {problem}"
     )]
     Unusable {
         secret: NamespacedName,
@@ -57,7 +57,7 @@ pub(crate) enum SigningError {
         problem: String,
     },
     #[error(
-        "no signing key can be made in Secret {secret}: {problem}; allow it, or create the Secret yourself"
+        "cannot generate a signing key in Secret {secret}: {problem}; allow it, or create the Secret yourself"
     )]
     CannotMake {
         secret: NamespacedName,
@@ -65,8 +65,8 @@ pub(crate) enum SigningError {
     },
 }
 
-/// Reads the key of a GitProvider, and has one made where there is none and the provider says so. `None` when its commits
-/// are not signed. `known` is the key of the last look.
+/// Reads the key of a GitProvider, generating a missing one if requested; `None` if signing is off. `known` is the key
+/// from the previous reconcile.
 pub(crate) async fn prepare(
     context: &Context,
     place: &NamespacedName,
@@ -86,7 +86,7 @@ pub(crate) async fn prepare(
         return Ok(Some(Err(SigningError::BadReference)));
     };
     let secret = context.secret(&secret_place).await?;
-    // A Secret that is deleted together with its provider is not made anew.
+    // A Secret that is being deleted together with its provider is not recreated.
     let may_make = signing.generate_when_missing == Some(true) && !is_leaving(provider);
     let secret = match secret {
         Some(secret) if !(may_make && key_secret::lacks_key(&secret)) => Some(secret),
@@ -114,9 +114,8 @@ pub(crate) fn order(
     Some(BranchSigning { stamp, source })
 }
 
-/// Makes a way to ask for the key of a Secret. The Secret is read each time, so that a key that was changed is used by
-/// the next commit, and one that was taken away by none; only while the API server does not answer, the key that was
-/// read last goes on.
+/// Returns a key source that reads the Secret on every call, so a rotated or removed key takes effect at the next
+/// commit. The cached key is used only while the API server is unavailable.
 fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
     let runtime = tokio::runtime::Handle::current();
     let known: Arc<ArcSwapOption<KnownKey>> = Arc::default();
@@ -129,7 +128,7 @@ fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
             let reading = api.get_opt(place.name.as_str());
             match tokio::time::timeout(LONGEST_READ, reading).await {
                 Ok(Ok(secret)) => Ok(read(place, secret, before.as_deref()).await),
-                Ok(Err(error)) => Err(Failure::api("for a Secret")(error).to_string()),
+                Ok(Err(error)) => Err(Failure::api("a request for a Secret")(error).to_string()),
                 Err(_) => Err("the API server does not answer".to_owned()),
             }
         });
@@ -141,11 +140,11 @@ fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
                     .map_err(|fault| fault.to_string())
             }
             (Err(problem), Some(before)) => {
-                tracing::warn!(secret = %place, "cannot read the signing key again, the one known before is used: {problem}");
+                tracing::warn!(secret = %place, "cannot read the signing key again; using the previous one: {problem}");
                 Ok(Arc::clone(&before.key))
             }
             (Err(problem), None) => Err(format!(
-                "commits are to be signed and Secret {place} cannot be read: {problem}"
+                "commit signing is enabled but Secret {place} cannot be read: {problem}"
             )),
         }
     })
@@ -162,7 +161,7 @@ async fn read(
     if let Some(known) = known.filter(|known| known.version == version) {
         return Ok(known.clone());
     }
-    // Off the threads that serve others: a passphrase is slow on purpose.
+    // On a blocking thread: decrypting with a passphrase is slow by design.
     let found = tokio::task::spawn_blocking(move || key_secret::read(&secret)).await;
     let unusable = |entry, problem: String| SigningError::Unusable {
         secret: place.clone(),
@@ -211,13 +210,13 @@ async fn make(
     };
     match written {
         Ok(secret) => {
-            tracing::info!(secret = %place, %public_key, "made a signing key");
+            tracing::info!(secret = %place, %public_key, "generated a signing key");
             Ok(Ok(secret))
         }
         Err(kube::Error::Api(status)) if status.is_forbidden() || status.code == INVALID => {
             Ok(Err(cannot(status.message.clone())))
         }
-        Err(error) => Err(Failure::api("for a new signing key")(error)),
+        Err(error) => Err(Failure::api("a request to store a new signing key")(error)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Which conditions a rule has. Pure.
+//! Decides the conditions of a rule. Pure.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::settings::Settings;
 /// How many streams that are not ready are named.
 const SAMPLE: usize = 5;
 
-/// What follows.
+/// The result of the decide step.
 #[derive(Debug, PartialEq)]
 pub(super) struct Decision {
     pub(super) status: WatchRuleStatus,
@@ -54,7 +54,7 @@ fn evaluate(observed: &Observed, streams: &Option<Streams<'_>>) -> ConditionSet 
     let Some(target) = &observed.target else {
         let (namespace, name) = observed.object.target_ref();
         let message = format!(
-            "GitTarget {name} does not exist in namespace {namespace}; create it, and this rule goes on by itself"
+            "GitTarget {name} does not exist in namespace {namespace}; create it, and this rule recovers automatically"
         );
         set.contribute(
             Verdict::Stalled,
@@ -87,7 +87,7 @@ fn evaluate(observed: &Observed, streams: &Option<Streams<'_>>) -> ConditionSet 
             ready.message.clone(),
         ),
         None => {
-            let message = "the GitTarget has not been looked at yet".to_owned();
+            let message = "the GitTarget has not been reconciled yet".to_owned();
             (
                 Verdict::Unknown,
                 Reason::GitTargetNotReady.as_str().to_owned(),
@@ -95,7 +95,7 @@ fn evaluate(observed: &Observed, streams: &Option<Streams<'_>>) -> ConditionSet 
             )
         }
     };
-    // What keeps the target from writing comes before what the rule waits for because of it.
+    // The target's own problem takes precedence over the wait that it causes for the rule.
     set.gate(
         ConditionType::GitTargetReady.as_str(),
         verdict,
@@ -273,7 +273,7 @@ fn running(streams: &Option<Streams<'_>>, set: &mut ConditionSet) {
             message,
         );
     } else {
-        let message = format!("all {} watches run", counted.total);
+        let message = format!("all {} watches are running", counted.total);
         set.gate(
             type_,
             Verdict::Met,
@@ -283,7 +283,7 @@ fn running(streams: &Option<Streams<'_>>, set: &mut ConditionSet) {
     }
 }
 
-/// Returns why the first stream that is blocked is, and whether somebody has to do something about it.
+/// Returns why the first blocked stream is blocked, and whether that needs user action.
 fn blocked(streams: &Streams<'_>) -> Option<(Verdict, String, String)> {
     streams.iter().find_map(|(collection, view)| {
         let StreamState::Blocked {

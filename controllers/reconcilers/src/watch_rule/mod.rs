@@ -1,7 +1,7 @@
-//! WatchRule and ClusterWatchRule: may a rule watch what it names, and do its watches run?
+//! WatchRule and ClusterWatchRule: authorizes a rule and reports the state of its watches.
 //!
-//! A rule asks nothing of the fleet. Its GitTarget does that for all of its rules at once, with the same
-//! [`selection`], so what a rule reports and what is watched cannot differ.
+//! A rule never calls the fleet. Its GitTarget does so for all of its rules at once, using the same [`selection`], so
+//! the status of a rule always matches what is watched.
 
 mod apply;
 mod decide;

@@ -12,14 +12,14 @@ use crate::context::{Context, fresh_request, kube_provider_of};
 use crate::convert::grants;
 use crate::place::NamespacedName;
 
-/// Everything that the decision needs.
+/// The input of the decide step.
 pub(super) struct Observed {
     pub(super) key: RuleKey,
     pub(super) object: Rule,
     pub(super) target: Option<Arc<GitTarget>>,
     pub(super) provider_place: Option<NamespacedName>,
     pub(super) provider: Option<Arc<KubeProvider>>,
-    /// The GitTarget as the one who asks the KubeProvider.
+    /// The GitTarget as the consumer of the KubeProvider's grants.
     pub(super) consumer: Option<Consumer>,
     /// The streams of the GitTarget, all rules together.
     pub(super) streams: Option<TargetStreams>,

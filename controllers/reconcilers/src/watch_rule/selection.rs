@@ -1,4 +1,4 @@
-//! What a rule selects, as far as it is allowed to. Pure.
+//! Computes what a rule selects within its grants. Pure.
 
 use crds::conditions::Reason;
 use crds::{ClusterWatchRule, WatchRule};
@@ -12,7 +12,7 @@ use super::Rule;
 use crate::convert::selectors;
 use crate::place::created_at;
 
-/// Why nothing of a rule is watched.
+/// Why a rule is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum RuleRefusal {
     /// A selector or a namespace in it is not valid.
@@ -24,7 +24,7 @@ pub(crate) enum RuleRefusal {
     },
 }
 
-/// The scope that a rule's GitTarget has on its source, and who says so.
+/// The scope that a rule's GitTarget has on its source, and the object that grants it.
 #[derive(Debug, Clone)]
 pub(crate) struct SourceAccess {
     pub(crate) consumer: Consumer,
@@ -32,7 +32,7 @@ pub(crate) struct SourceAccess {
     pub(crate) scope: SourceScope,
 }
 
-/// Turns a rule into what the source is told, or says why not. One item that is refused refuses the rule.
+/// Converts a rule to its declaration for the source. One refused item refuses the whole rule.
 pub(crate) fn declaration(
     rule: &Rule,
     access: &SourceAccess,
@@ -82,7 +82,7 @@ pub(crate) fn declaration(
     }
 }
 
-/// Says whether the rule itself is valid, whatever is allowed.
+/// Returns whether the rule itself is valid, whatever is allowed.
 pub(crate) fn check(rule: &Rule) -> Result<(), RuleRefusal> {
     match rule {
         Rule::Namespaced(rule) => items(rule).map(drop),

@@ -39,7 +39,7 @@ fn wakes(rules: &[Rule]) -> Vec<Wake> {
     keys.map(|key| Wake::rule(&key)).collect()
 }
 
-/// What its `Ready` says counts, since the rules repeat it.
+/// Only `Ready` matters, because the rules copy it.
 pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Wake> {
     let ready = change.differs(|target| {
         let conditions = target

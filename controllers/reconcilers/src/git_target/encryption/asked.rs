@@ -1,4 +1,4 @@
-//! What a GitTarget says about encryption. Pure.
+//! Parses `spec.encryption` of a GitTarget. Pure.
 
 use std::collections::BTreeSet;
 
@@ -8,20 +8,20 @@ use sops::Recipient;
 use super::EncryptionError;
 use crate::place::NamespacedName;
 
-/// What a target asks for.
+/// The encryption settings of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Asked {
-    /// Those that are written out.
+    /// The recipients listed in the spec.
     pub(super) recipients: BTreeSet<Recipient>,
-    /// Where private keys are.
+    /// The Secret with the private keys.
     pub(super) secret: Option<NamespacedName>,
     /// Whether the public halves of those keys are recipients too.
     pub(super) extract: bool,
-    /// Whether a key is made where there is none.
+    /// Whether a missing key is generated.
     pub(super) make: bool,
 }
 
-/// Reads what is asked for; `None` while encryption is not turned on.
+/// Parses the settings; `None` if encryption is disabled.
 pub(super) fn read(
     place: &NamespacedName,
     target: &GitTarget,

@@ -1,4 +1,4 @@
-//! Makes an age key where a target wants one and there is none.
+//! Generates a missing age key for a target that requests it.
 
 use std::collections::BTreeMap;
 
@@ -15,11 +15,11 @@ use crate::convert::times;
 use crate::failure::Failure;
 use crate::place::NamespacedName;
 
-/// Tells people the public half of the key that was made. Never read: whoever writes it could choose whom
-/// secrets are encrypted for.
+/// Annotation with the generated public key, for users. Never read: whoever can write it could otherwise choose the
+/// recipients.
 const RECIPIENT: &str = "configbutler.ai/age-recipient";
 
-/// What an API server answers to a change of an immutable Secret.
+/// HTTP status for an update of an immutable Secret.
 const INVALID: u16 = 422;
 
 /// Creates the Secret, or adds an entry to the one that is there, and returns it.
@@ -45,16 +45,16 @@ pub(super) async fn make(
     match written {
         Ok(secret) => {
             let recipient = identity.recipient();
-            tracing::info!(secret = %place, %recipient, "made an age key");
+            tracing::info!(secret = %place, %recipient, "generated an age key");
             Ok(Ok(secret))
         }
         Err(kube::Error::Api(status)) if status.is_forbidden() || status.code == INVALID => {
             Ok(Err(EncryptionError::invalid(format!(
-                "no age key can be made in Secret {place}: {}; allow it, or create the Secret yourself",
+                "cannot generate an age key in Secret {place}: {}; allow it, or create the Secret yourself",
                 status.message
             ))))
         }
-        Err(error) => Err(Failure::api("for a new age key")(error)),
+        Err(error) => Err(Failure::api("a request to store a new age key")(error)),
     }
 }
 
@@ -70,7 +70,7 @@ fn new_secret(place: &NamespacedName) -> Secret {
     }
 }
 
-/// Adds the key and what people are told about it.
+/// Adds the key and its annotations.
 fn with_key(mut secret: Secret, entry: &str, identity: &NewIdentity) -> Secret {
     let data = secret.data.get_or_insert_with(BTreeMap::new);
     let text = identity.entry();

@@ -1,4 +1,4 @@
-//! What a Secret with age keys holds. Pure.
+//! Parses a Secret with age keys. Pure.
 
 use std::collections::BTreeSet;
 
@@ -11,30 +11,30 @@ use super::EncryptionError;
 use super::asked::Asked;
 use crate::place::NamespacedName;
 
-/// How entries with private keys end.
+/// Suffix of the entries with private keys.
 const SUFFIX: &str = ".agekey";
-/// Stands on a Secret whose key we made until a person has a copy of it.
+/// Annotation on a Secret with a generated key, which the user removes after making a backup.
 pub(super) const BACKUP_WARNING: &str = "configbutler.ai/backup-warning";
-/// What that annotation says.
+/// The value of that annotation.
 pub(super) const REMOVE_AFTER_BACKUP: &str = "REMOVE_AFTER_BACKUP";
 
-/// Whom to encrypt for, and what opens it again.
+/// The recipients, and the private keys for decryption.
 #[derive(Debug, Clone)]
 pub(super) struct Keys {
     pub(super) recipients: BTreeSet<Recipient>,
     pub(super) identities: Identities,
-    /// What a person still has to do.
+    /// A reminder of an action that the user still has to take.
     pub(super) reminder: Option<String>,
 }
 
-/// What a Secret comes to.
+/// The result of parsing a Secret.
 #[derive(Debug)]
 pub(super) enum Found {
     /// Keys that can be used.
     Keys(Box<Keys>),
-    /// No key, and one may be made.
+    /// No key exists, and one may be generated.
     NoKey,
-    /// Something that a person has to change.
+    /// An error that needs user action.
     Faulty(EncryptionError),
 }
 
@@ -133,20 +133,20 @@ impl Keys {
         Ok(self)
     }
 
-    /// Names the keys without showing a private one.
+    /// Identifies the keys without revealing a private one.
     pub(super) fn stamp(&self) -> String {
         let list = |recipients: &BTreeSet<Recipient>| {
             let texts: Vec<_> = recipients.iter().map(ToString::to_string).collect();
             texts.join(",")
         };
         format!(
-            "for {}; opened by {}",
+            "for {}; decrypted by {}",
             list(&self.recipients),
             list(&self.identities.recipients())
         )
     }
 
-    /// Says it to people.
+    /// Returns the condition message.
     pub(super) fn message(&self) -> String {
         let count = match self.recipients.len() {
             1 => "one recipient".to_owned(),

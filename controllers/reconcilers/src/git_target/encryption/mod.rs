@@ -1,5 +1,5 @@
-//! For whom a GitTarget's sensitive objects are encrypted: `asked` reads what the target says and `keys` what its
-//! Secret holds, both pure; this file fetches the Secret, and has a key made where the target wants one.
+//! Resolves the encryption keys of a GitTarget. `asked` parses the spec and `keys` the Secret, both pure; this file
+//! fetches the Secret and generates a key if requested.
 
 mod asked;
 mod key_secret;
@@ -21,14 +21,14 @@ use crate::failure::Failure;
 use crate::fingerprint_key::KeyError;
 use crate::place::{NamespacedName, is_leaving};
 
-/// What is known of a target's encryption.
+/// The resolved encryption state of a target.
 #[derive(Debug, Clone)]
 pub(super) struct Prepared {
-    /// What its condition says.
+    /// The input for its condition.
     pub(super) gate: EncryptionGate,
-    /// What its branch writer is given.
+    /// The settings for its branch writer.
     pub(super) order: Option<TargetEncryption>,
-    /// What a person still has to do.
+    /// A reminder of an action that the user still has to take.
     pub(super) reminder: Option<String>,
 }
 
@@ -40,7 +40,7 @@ struct EncryptionError {
 }
 
 impl Prepared {
-    /// Nothing is asked for.
+    /// Encryption is disabled.
     pub(super) fn off() -> Self {
         Self {
             gate: EncryptionGate::NotRequired,
@@ -56,7 +56,7 @@ impl Prepared {
         };
         Self {
             gate: EncryptionGate::Ready {
-                message: "the keys could not be read again and those known before are used; the log says why"
+                message: "the keys could not be read again, so the previous ones are used; see the operator's log"
                     .to_owned(),
             },
             order: Some(order.clone()),
@@ -76,14 +76,14 @@ impl Prepared {
     }
 }
 
-/// Reads the keys, and makes what is missing and may be made.
+/// Reads the keys, generating a missing one if allowed.
 pub(super) async fn prepare(
     context: &Context,
     place: &NamespacedName,
     target: &GitTarget,
 ) -> Result<Prepared, Failure> {
     let asked = match asked::read(place, target) {
-        // A Secret that is deleted together with its target is not made anew.
+        // A Secret that is being deleted together with its target is not recreated.
         Ok(Some(asked)) => Asked {
             make: asked.make && !is_leaving(target),
             ..asked
@@ -132,7 +132,7 @@ async fn find_keys(
         Ok(secret) => secret,
         Err(failure) if failure.is_forbidden() => {
             return Ok(Err(EncryptionError::invalid(format!(
-                "Secret {secret_place} cannot be read: the operator may not; give it get on Secrets in the namespace"
+                "Secret {secret_place} cannot be read: forbidden; give the operator get on Secrets in the namespace"
             ))));
         }
         Err(failure) => return Err(failure),
@@ -145,7 +145,7 @@ async fn find_keys(
                 Found::Keys(keys) => Ok(Ok(*keys)),
                 Found::Faulty(fault) => Ok(Err(fault)),
                 Found::NoKey => Ok(Err(EncryptionError::invalid(format!(
-                    "a key was made in Secret {secret_place} and is not in it; look at what changes the Secret"
+                    "a key was generated in Secret {secret_place} but is missing from it; check what else modifies the Secret"
                 )))),
             },
             Err(fault) => Ok(Err(fault)),
