@@ -86,7 +86,7 @@ pub enum Reason {
 
 /// A certificate could not be issued.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot make the {what}")]
+#[error("cannot generate the {what}")]
 pub struct IssueError {
     what: &'static str,
     #[source]

@@ -75,10 +75,10 @@ pub enum KeepError {
         source: kube::Error,
     },
     /// Every write conflicted with another writer.
-    #[error("Secret {secret} was written by others each time, trying again later")]
+    #[error("repeated conflicts updating Secret {secret}, trying again later")]
     Contended { secret: SecretName },
     /// An externally managed Secret lacks the certificate or the key.
-    #[error("Secret {secret} holds no tls.crt or no tls.key")]
+    #[error("Secret {secret} is missing tls.crt or tls.key")]
     Incomplete { secret: SecretName },
     /// A certificate could not be issued.
     #[error(transparent)]
@@ -111,7 +111,7 @@ impl CertificateKeeper {
                 Err(error) => {
                     tracing::warn!(
                         error = &error as &dyn std::error::Error,
-                        "cannot keep the serving certificate, trying again"
+                        "cannot reconcile the serving certificate, trying again"
                     );
                     if self.publisher.borrow().is_some() {
                         POLL_INTERVAL
@@ -169,11 +169,11 @@ impl CertificateKeeper {
             let made = match (evaluate(stored.as_ref(), names, now), stored) {
                 (Renewal::None, Some(stored)) => return Ok(stored),
                 (Renewal::Leaf(reason), Some(stored)) => {
-                    tracing::info!(?reason, secret = %self.secret, "making a serving certificate");
+                    tracing::info!(?reason, secret = %self.secret, "generating a serving certificate");
                     make_leaf(stored.authorities, stored.authority_key, names, now)?
                 }
                 (Renewal::Authority(reason), stored) => {
-                    tracing::info!(?reason, secret = %self.secret, "making a serving authority");
+                    tracing::info!(?reason, secret = %self.secret, "generating a serving CA");
                     make_all(stored.as_ref(), names, now)?
                 }
                 (Renewal::None | Renewal::Leaf(_), None) => make_all(None, names, now)?,

@@ -49,7 +49,7 @@ pub enum RemovalError {
     },
     /// It was still there at the end of the time given.
     #[error(
-        "APIService {name} is still there; remove it by hand: kubectl delete apiservice {name}"
+        "APIService {name} still exists; remove it by hand: kubectl delete apiservice {name}"
     )]
     TooSlow {
         /// The object.
@@ -92,7 +92,7 @@ impl RegistrationKeeper {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
                     apiservice = self.plan.api.object_name(),
-                    "cannot keep the registration of the extension API, trying again"
+                    "cannot reconcile the APIService, trying again"
                 );
                 let _elapsed = cancel.run_until_cancelled(tokio::time::sleep(RETRY)).await;
             }
@@ -164,7 +164,7 @@ impl RegistrationKeeper {
                     .await?;
                 tracing::info!(
                     apiservice = name,
-                    "put the certificate bundle into the registration"
+                    "updated the caBundle of the APIService"
                 );
                 Some(patched)
             }
@@ -207,7 +207,7 @@ impl RegistrationKeeper {
         let withdrawn = matches!(removal, Some(Ok(())));
         let consequence = match removal {
             Some(Ok(())) => format!(
-                "It was withdrawn so that namespaces can be deleted, and is registered again in {} s",
+                "It was removed so that namespaces can be deleted, and will be registered again in {} s",
                 backoff.as_secs()
             ),
             Some(Err(error)) => format!("No namespace can be deleted meanwhile: {error}"),

@@ -1,4 +1,4 @@
-//! Turns a request of a known and allowed caller into a response. Time is an argument.
+//! Builds the response to an authenticated and authorized request. The current time is an argument.
 
 use bytes::Bytes;
 use http::header::{
@@ -21,10 +21,10 @@ use crate::resource::{ApiGroup, Resource, Scope, Verb};
 use crate::route::Route;
 use crate::status::Status;
 
-/// What `/version` says.
+/// The content of `/version`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VersionInfo {
-    /// The program's version, with or without a leading `v`.
+    /// The binary's version, with or without a leading `v`.
     pub version: String,
     /// The source revision it was built from; empty if unknown.
     pub source_revision: String,
@@ -45,7 +45,7 @@ pub struct Documents {
 }
 
 impl Documents {
-    /// Renders all of them.
+    /// Renders the static documents.
     pub fn new(group: &ApiGroup, version: &VersionInfo) -> Self {
         let openapi_v3 = Document::new(&openapi::version_3(group));
         let openapi_v3_index = Document::new(&openapi::version_3_index(group, &openapi_v3));
@@ -67,14 +67,14 @@ impl Documents {
     }
 }
 
-/// A request, as far as an answer depends on it.
+/// The parts of an HTTP request that determine the response.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
     /// The method.
     pub method: &'a Method,
     /// The query, without the question mark; empty if there is none.
     pub query: &'a str,
-    /// The headers, without those that speak about identity.
+    /// The headers, without identity headers.
     pub headers: &'a HeaderMap,
     /// The body of a create; empty otherwise.
     pub body: &'a [u8],
@@ -99,7 +99,7 @@ impl Request<'_> {
             .any(|candidate| candidate.trim().trim_start_matches("W/") == tag)
     }
 
-    /// People who look with a browser or a command-line client get indented text.
+    /// Whether the client is a browser or command-line tool, which gets indented JSON.
     fn is_from_a_person(&self) -> bool {
         let agent = self
             .headers
@@ -119,8 +119,8 @@ impl Request<'_> {
     }
 }
 
-/// Refuses what no answer could be given to, whoever asks: an unknown path, an unserved method or
-/// verb. Returns the parsed query of a read.
+/// Rejects requests that are invalid for any caller: an unknown path, or an unsupported method or verb. Returns the
+/// parsed query of a read.
 pub fn check(
     group: &ApiGroup,
     route: &Route<'_>,
@@ -173,7 +173,7 @@ fn check_read(
     Ok(options)
 }
 
-/// Answers everything but health and watches.
+/// Handles every request except health checks and watches.
 pub async fn answer(
     group: &ApiGroup,
     documents: &Documents,
@@ -301,8 +301,8 @@ fn tagged(
     Ok(response)
 }
 
-/// With the right hash in the address the document may be kept for ever; with another one the
-/// client is sent to the right address.
+/// With the current hash in the URL the document may be cached indefinitely; with another hash the client is redirected
+/// to the current URL.
 fn hashed(
     group: &ApiGroup,
     document: &Document,

@@ -1,10 +1,10 @@
-//! A bounded memory of recent answers. Pure: time is an argument.
+//! A bounded cache with a fixed TTL. The current time is an argument.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;
 use std::time::{Duration, Instant};
 
-/// Remembers answers for one fixed time, and at most so many; when full, the oldest is forgotten.
+/// A cache with a fixed TTL and capacity. When it is full, the oldest entry is evicted.
 #[derive(Debug)]
 pub struct AnswerCache<K, V> {
     keep: Duration,
@@ -16,7 +16,7 @@ pub struct AnswerCache<K, V> {
 }
 
 impl<K: Hash + Eq + Clone, V: Clone> AnswerCache<K, V> {
-    /// Returns an empty memory.
+    /// Creates an empty cache.
     pub fn new(keep: Duration, capacity: usize) -> Self {
         Self {
             keep,
@@ -26,13 +26,13 @@ impl<K: Hash + Eq + Clone, V: Clone> AnswerCache<K, V> {
         }
     }
 
-    /// Returns the answer if it is known and fresh.
+    /// Returns the cached value unless it has expired.
     pub fn get(&self, key: &K, now: Instant) -> Option<V> {
         let (answer, written) = self.answers.get(key)?;
         (now.saturating_duration_since(*written) < self.keep).then(|| answer.clone())
     }
 
-    /// Remembers an answer.
+    /// Caches a value.
     pub fn put(&mut self, key: K, answer: V, now: Instant) {
         while let Some((oldest, written)) = self.order.front() {
             let expired = now.saturating_duration_since(*written) >= self.keep;

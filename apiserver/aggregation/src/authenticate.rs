@@ -1,10 +1,9 @@
-//! Decides who asks, from what the connection and the request present. Pure.
+//! Authenticates a request from its client certificate and headers. Pure.
 //!
-//! In order: the front proxy's word, a client certificate of the cluster, a bearer token. Each is
-//! tried when the one before did not apply or did not hold; a credential that was presented and
-//! did not hold refuses the request unless another one does. Headers are believed only beside a
-//! verified front-proxy certificate, and the certificate is verified here, for each request,
-//! because authorities change while connections live.
+//! Tries the front proxy's headers, a client certificate of the cluster and a bearer token, in that order. An invalid
+//! credential rejects the request unless another one is valid. Identity headers are trusted only with a verified
+//! front-proxy certificate. The certificate is verified for each request, because CAs can change while a connection is
+//! open.
 
 use http::HeaderMap;
 use http::header::{AUTHORIZATION, HeaderName, HeaderValue};
@@ -16,7 +15,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 use crate::identity::{BearerToken, UserInfo};
 use crate::trust::{FrontProxyTrust, TrustConfig};
 
-/// What was presented.
+/// The credentials of a request.
 #[derive(Debug, Clone, Copy)]
 pub struct Presented<'a> {
     /// The client's certificate chain, leaf first; empty if it showed none.
@@ -25,51 +24,51 @@ pub struct Presented<'a> {
     pub headers: &'a HeaderMap,
 }
 
-/// Who asks.
+/// The result of authentication.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Authentication {
     /// A known user.
     Identified(UserInfo),
-    /// Nobody yet: a token has to be reviewed first.
+    /// A bearer token was presented and needs a token review.
     TokenPresented(BearerToken),
-    /// A credential was presented and none held.
+    /// Credentials were presented and none was valid.
     Refused(Vec<CredentialError>),
     /// No credential was presented.
     Anonymous,
 }
 
-/// Why a credential did not hold. For the log; the caller learns nothing from it.
+/// The reason a credential was rejected. It is logged and never returned to the caller.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CredentialError {
-    /// No authority is known (yet, or any more), or the front proxy named no user.
+    /// No CA is configured, or the front proxy sent no username.
     #[error(
-        "the client certificate leads to no identity: no authority knows it, or no user is named"
+        "the client certificate identifies no user: no CA is configured for it, or the user header is missing"
     )]
     NoIdentity,
     /// The certificate was not signed by the front proxy's authorities or is not valid.
-    #[error("client certificate {name:?} is not one of the front proxy: {source}")]
+    #[error("client certificate {name:?} is not a valid front proxy certificate: {source}")]
     NotFrontProxy {
         /// The certificate's common name.
         name: String,
-        /// Why not.
+        /// The verification error.
         source: webpki::Error,
     },
-    /// The certificate is the authorities', and its name is not allowed.
+    /// The certificate is signed by a trusted CA, but its common name is not allowed.
     #[error("client certificate {name:?} is not allowed to act as front proxy")]
     NameNotAllowed {
         /// The certificate's common name.
         name: String,
     },
     /// The certificate was not signed by the cluster's client authorities or is not valid.
-    #[error("client certificate {name:?} is not one of the cluster: {source}")]
+    #[error("client certificate {name:?} is not a valid client certificate of the cluster: {source}")]
     NotClient {
         /// The certificate's common name.
         name: String,
-        /// Why not.
+        /// The verification error.
         source: webpki::Error,
     },
     /// A front-proxy header cannot be read.
-    #[error("header {name} is not text")]
+    #[error("header {name} is not valid UTF-8")]
     HeaderNotText {
         /// The header.
         name: HeaderName,
@@ -79,7 +78,7 @@ pub enum CredentialError {
     Unreadable,
 }
 
-/// Decides who asks. With `direct` false only the front proxy is believed.
+/// Authenticates a request. If `direct` is false, only the front proxy is trusted.
 pub fn authenticate(
     presented: Presented<'_>,
     trust: Option<&TrustConfig>,
@@ -105,7 +104,7 @@ pub fn authenticate(
     }
 }
 
-/// Removes everything that speaks about identity, so that no later code can be misled by it.
+/// Removes all identity headers, so that later code cannot trust them by mistake.
 pub fn strip_identity(headers: &mut HeaderMap, trust: Option<&TrustConfig>) {
     headers.remove(AUTHORIZATION);
     let Some(proxy) = trust.and_then(|trust| trust.front_proxy.as_ref()) else {

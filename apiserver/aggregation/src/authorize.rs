@@ -1,8 +1,8 @@
-//! Decides whether a caller may do what it asks; what is not plain is asked of the cluster.
+//! Authorizes requests, locally where possible and otherwise with a `SubjectAccessReview`.
 //!
-//! The front proxy has already authorized the user, but a caller may come past it. Health is open to
-//! everybody, static documents to every known user (they hold nobody's data, and discovery must not
-//! depend on how the access reviews fare), administrators may do everything.
+//! The front proxy has already authorized the user, but a caller may bypass it. Health checks are open to everyone.
+//! Static documents are open to every authenticated user, because they contain no user data and discovery must not
+//! depend on access reviews. Administrators may do everything.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -16,12 +16,12 @@ use crate::resource::{ApiGroup, Verb};
 use crate::route::Route;
 use crate::selector::{FieldSelector, LabelSelector};
 
-/// What a caller wants to do, as an access review takes it.
+/// The attributes of an access review.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Attributes {
-    /// Something with a resource.
+    /// A resource request.
     Resource(Box<ResourceAttributes>),
-    /// Something with a path.
+    /// A non-resource request.
     Path {
         /// The method, in lower case.
         verb: &'static str,
@@ -30,7 +30,7 @@ pub enum Attributes {
     },
 }
 
-/// What a caller wants to do with a resource.
+/// The attributes of a resource request.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ResourceAttributes {
     /// The verb.
@@ -92,26 +92,26 @@ impl ResourceAttributes {
 /// The answer of an access review.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
-    /// Yes.
+    /// The request is allowed.
     Allowed,
-    /// No, with the reviewer's words, which may be empty.
+    /// The request is denied, with the authorizer's reason, which may be empty.
     Denied(String),
 }
 
-/// A review could not be made, which is not a no.
+/// A review failed. This is distinct from a denial.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot ask the cluster {question}")]
+#[error("cannot ask the API server {question}")]
 pub struct ReviewError {
-    /// What was to be asked.
+    /// The purpose of the review, for the error message.
     pub question: &'static str,
-    /// What went wrong.
+    /// The underlying error.
     #[source]
     pub source: Box<dyn std::error::Error + Send + Sync>,
 }
 
-/// Answers whether a user may do something.
+/// Authorizes a user's request.
 pub trait AccessReview: Send + Sync {
-    /// Asks.
+    /// Performs an access review.
     fn review<'a>(
         &'a self,
         user: &'a UserInfo,
@@ -119,16 +119,16 @@ pub trait AccessReview: Send + Sync {
     ) -> BoxFuture<'a, Result<Decision, ReviewError>>;
 }
 
-/// Answers whose token it is.
+/// Authenticates a bearer token.
 pub trait TokenReview: Send + Sync {
-    /// Asks; `None` is a token that does not hold.
+    /// Performs a token review. Returns `None` for an invalid token.
     fn review<'a>(
         &'a self,
         token: &'a BearerToken,
     ) -> BoxFuture<'a, Result<Option<UserInfo>, ReviewError>>;
 }
 
-/// Decides what needs no question: `None` means that one is needed.
+/// Authorizes without calling the API server. Returns `None` if an access review is needed.
 pub fn decide_locally(user: &UserInfo, attributes: &Attributes) -> Option<Decision> {
     if user.is_in(MASTERS) {
         return Some(Decision::Allowed);
@@ -139,12 +139,12 @@ pub fn decide_locally(user: &UserInfo, attributes: &Attributes) -> Option<Decisi
     }
 }
 
-/// How long an answer is reused: short enough that a change of roles is felt at once by a person.
+/// The TTL of a cached review, short enough that RBAC changes take effect quickly.
 const REUSE: Duration = Duration::from_secs(10);
-/// How many answers are kept.
+/// The maximum number of cached reviews.
 const KEPT: usize = 8192;
 
-/// Remembers the answers of an access review for a few seconds.
+/// Caches access reviews for a few seconds.
 pub struct CachedAccess<R> {
     inner: R,
     // A lock, held for one map operation and never across an await: requests of all connections
@@ -180,7 +180,7 @@ impl<R: AccessReview> AccessReview for CachedAccess<R> {
     }
 }
 
-/// Remembers the answers of a token review for a few seconds, by the token's digest.
+/// Caches token reviews for a few seconds, keyed by the token's digest.
 pub struct CachedTokens<R> {
     inner: R,
     // A lock for the same reason as above.
@@ -214,7 +214,7 @@ impl<R: TokenReview> TokenReview for CachedTokens<R> {
     }
 }
 
-/// A poisoned cache still holds nothing but answers that were true when they were written.
+/// Ignores poisoning: every cached entry was valid when it was written.
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex
         .lock()

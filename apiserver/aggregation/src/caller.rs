@@ -1,4 +1,4 @@
-//! Who asks, and which restricted content they may see.
+//! The authenticated caller, and access to restricted content.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use crate::identity::UserInfo;
 use crate::selector::{FieldSelector, LabelSelector};
 use crate::snapshot::Versioned;
 
-/// A fuller body of an object, for callers who hold a further permission.
+/// A more detailed body of an object, for callers with an additional permission.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Restricted {
-    /// What the caller must be allowed to do.
+    /// The required permission.
     pub requires: Permission,
     /// Replaces the body for such a caller. Selectors and table cells must not depend on it.
     pub body: Map<String, Value>,
@@ -37,9 +37,9 @@ pub struct Permission {
 /// An authenticated caller.
 #[derive(Clone)]
 pub struct Caller {
-    /// Who it is.
+    /// The caller's identity.
     pub user: UserInfo,
-    /// Who is asked what the caller may do.
+    /// The authorizer for the caller's permissions.
     pub access: Arc<dyn AccessReview>,
 }
 
@@ -67,7 +67,7 @@ impl Caller {
         missing
     }
 
-    /// A review that fails counts as a no.
+    /// A failed review counts as a denial.
     async fn may(&self, attributes: Attributes, answers: &mut HashMap<Attributes, bool>) -> bool {
         if let Some(known) = answers.get(&attributes) {
             return *known;

@@ -1,4 +1,4 @@
-//! Create, for resources that answer a question and store nothing.
+//! The create verb, for review-style resources that store nothing.
 
 use std::sync::Arc;
 
@@ -109,7 +109,7 @@ fn decode(request: Request<'_>) -> Result<(Map<String, Value>, Findings), Status
     Ok((body, findings))
 }
 
-/// A field that the URL already decides may be left out, but must not say something else.
+/// A field that the URL determines may be omitted, but must not contradict the URL.
 fn expect(field: &str, submitted: Option<Value>, expected: &str) -> Result<(), Status> {
     match submitted {
         Some(value) if !value.is_null() && value != "" && value != expected => {

@@ -1,21 +1,21 @@
-//! The health answers: a word for a machine, a list for a person.
+//! The responses of the health endpoints, in short and verbose form.
 
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
 use url::form_urlencoded;
 
-/// One thing that was looked at.
+/// The result of one health check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Check {
     /// The name, as in `/readyz/NAME`.
     pub name: &'static str,
-    /// Why it does not hold, if it does not.
+    /// The reason for the failure, if the check failed.
     pub failure: Option<String>,
 }
 
 impl Check {
-    /// Returns a check that holds, or fails with the reason.
+    /// Returns a check that passes, or fails with the reason.
     pub fn new(name: &'static str, holds: bool, reason: &str) -> Self {
         Self {
             name,
@@ -24,8 +24,8 @@ impl Check {
     }
 }
 
-/// Renders an answer over the checks. `path` is shown to people; `one` asks for a single check;
-/// the query may hold `verbose` and `exclude=NAME`.
+/// Renders the health response. `path` appears in the output, `one` selects a single check, and the query may contain
+/// `verbose` and `exclude=NAME`.
 pub fn render(path: &str, one: Option<&str>, query: &str, checks: &[Check]) -> Response<Bytes> {
     let parameters: Vec<(String, String)> = form_urlencoded::parse(query.as_bytes())
         .into_owned()

@@ -1,11 +1,11 @@
-//! Who asks.
+//! User identities and bearer tokens.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use sha2::{Digest, Sha256};
 
-/// The user that an administrator's group may do anything; no question is asked for it.
+/// The administrators' group. Its members are authorized without an access review.
 pub const MASTERS: &str = "system:masters";
 const AUTHENTICATED: &str = "system:authenticated";
 const UNAUTHENTICATED: &str = "system:unauthenticated";
@@ -20,7 +20,7 @@ pub struct UserInfo {
     pub uid: Option<String>,
     /// The groups.
     pub groups: Vec<String>,
-    /// Further facts, each a list.
+    /// Extra attributes from the authenticator.
     pub extra: BTreeMap<String, Vec<String>>,
 }
 
@@ -38,7 +38,7 @@ impl UserInfo {
         self
     }
 
-    /// Tells whether the front proxy passed on a caller that it does not know.
+    /// Returns whether the front proxy forwarded an unauthenticated caller.
     pub fn is_anonymous(&self) -> bool {
         self.name == ANONYMOUS
     }
@@ -64,7 +64,7 @@ impl BearerToken {
         &self.0
     }
 
-    /// Returns a digest to remember answers by, so that no cache holds tokens.
+    /// Returns a digest for use as a cache key, so that no cache stores tokens.
     pub fn digest(&self) -> [u8; 32] {
         Sha256::digest(self.0.as_bytes()).into()
     }

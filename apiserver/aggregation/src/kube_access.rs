@@ -1,4 +1,4 @@
-//! Asks the cluster: access reviews and token reviews through the Kubernetes API.
+//! Access reviews and token reviews through the Kubernetes API.
 
 use std::time::Duration;
 
@@ -15,21 +15,21 @@ use crate::authorize::{
 use crate::identity::{BearerToken, UserInfo};
 use crate::selector::{FieldSelector, LabelOperator, LabelSelector};
 
-/// The time for one question with all its tries.
+/// The timeout of one review, including retries.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Tries in all, with growing pauses between them.
+/// The maximum number of attempts, with backoff between them.
 const TRIES: u32 = 5;
 /// The first pause.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 
-/// Asks the cluster with one client, whose account needs `system:auth-delegator`.
+/// Performs reviews with a client whose service account needs `system:auth-delegator`.
 #[derive(Clone)]
 pub struct KubeAccess {
     client: kube::Client,
 }
 
 impl KubeAccess {
-    /// Returns a reviewer that asks with this client.
+    /// Creates a reviewer that uses this client.
     pub fn new(client: kube::Client) -> Self {
         Self { client }
     }
@@ -69,7 +69,7 @@ impl KubeAccess {
     }
 }
 
-/// An answer that says no will say so again; a server in trouble or out of reach may not.
+/// Server and connection errors may be transient; a rejection is not.
 fn worth_another_try(error: &kube::Error) -> bool {
     match error {
         kube::Error::Api(status) => status.code >= 500 || status.code == 429,
@@ -87,7 +87,7 @@ impl AccessReview for KubeAccess {
         Box::pin(async move {
             let review = access_review(user, attributes);
             let status = self
-                .ask("whether the user may", &review)
+                .ask("whether the user is authorized", &review)
                 .await?
                 .status
                 .unwrap_or_default();
@@ -114,7 +114,7 @@ impl TokenReview for KubeAccess {
                 ..Default::default()
             };
             let status = self
-                .ask("whose token it is", &review)
+                .ask("to review the token", &review)
                 .await?
                 .status
                 .unwrap_or_default();
@@ -184,8 +184,8 @@ fn resource_attributes(resource: &ResourceAttributes) -> authorization::Resource
     }
 }
 
-/// Numeric comparisons have no form in a review and are left out: the review then judges a wider
-/// list than the one returned, never a narrower one.
+/// A review cannot express numeric comparisons, so they are omitted. It then authorizes a wider list than the one
+/// returned, never a narrower one.
 fn label_requirements(selector: &LabelSelector) -> Option<Vec<meta::LabelSelectorRequirement>> {
     let requirements: Vec<_> = selector
         .0

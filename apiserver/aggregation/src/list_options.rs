@@ -1,4 +1,4 @@
-//! The query of a read: parsing, and the rules that hold between its parameters.
+//! Parses and validates the query parameters of get, list and watch.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::status::{Cause, Status};
 /// The parsed and validated query of a get, list or watch.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListOptions {
-    /// Which labels an object must have.
+    /// The label selector.
     pub labels: LabelSelector,
-    /// Which fields an object must have.
+    /// The field selector.
     pub fields: FieldSelector,
-    /// How fresh the answer must be.
+    /// The resource version constraint.
     pub freshness: Freshness,
     /// Whether a stream of changes is asked for.
     pub watch: bool,
@@ -23,11 +23,11 @@ pub struct ListOptions {
     pub initial_events: Option<bool>,
     /// Whether a watch may send bookmarks.
     pub bookmarks: bool,
-    /// When a watch ends.
+    /// The timeout of a watch.
     pub timeout: Option<Duration>,
-    /// The most objects on one page.
+    /// The maximum number of objects per page.
     pub limit: Option<usize>,
-    /// Where the previous page ended.
+    /// The continue token.
     pub after: Option<Continue>,
     /// How much of each object a table row carries.
     pub include_object: IncludeObject,
@@ -35,10 +35,10 @@ pub struct ListOptions {
     pub pretty: bool,
 }
 
-/// How fresh an answer must be.
+/// The resource version constraint of a read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Freshness {
-    /// Whatever is newest.
+    /// The latest version.
     #[default]
     Any,
     /// Not older than this version.
@@ -76,7 +76,7 @@ impl ListOptions {
         for number in ["limit", "timeoutSeconds"] {
             if !get(number).is_empty() && get(number).parse::<i64>().is_err() {
                 return Err(Status::bad_request(format!(
-                    "the query parameter {number} has the value {:?}, which is no whole number",
+                    "the query parameter {number} has the value {:?}, which is not an integer",
                     get(number)
                 )));
             }
@@ -138,7 +138,7 @@ fn freshness(version: &str, matching: &str) -> Result<Freshness, Status> {
     }
     let number = version.parse::<u64>().map_err(|_| {
         Status::bad_request(format!(
-            "invalid resource version {version:?}: not a whole number"
+            "invalid resource version {version:?}: not an integer"
         ))
     })?;
     Ok(if matching == "Exact" {

@@ -51,7 +51,7 @@ pub enum DiscoveryRepresentation {
     Aggregated,
 }
 
-/// Nothing that the client accepts is served.
+/// None of the media types that the client accepts is supported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("only the following media types are accepted: application/json")]
 pub struct NotAcceptable;

@@ -1,4 +1,4 @@
-//! Pages of a list, and the tokens that join them.
+//! List pagination and `continue` tokens.
 
 use std::sync::Arc;
 
@@ -34,8 +34,7 @@ impl Continue {
         BASE64_URL_SAFE_NO_PAD.encode(serde_json::to_vec(self).unwrap_or_default())
     }
 
-    /// Returns the answer when the state of the first page is gone, with a token that continues on
-    /// the newest state.
+    /// Returns the error for an expired list, with a token that continues on the latest state.
     pub fn expired(&self) -> Status {
         let newest = Self {
             revision: None,
@@ -45,7 +44,7 @@ impl Continue {
     }
 }
 
-/// Returns the answer to a token that this server did not issue.
+/// Returns the error for a token that this server did not issue.
 pub fn invalid_token() -> Status {
     Status::bad_request("continue key is not valid; start the list again without it")
 }
@@ -72,7 +71,7 @@ pub struct Page {
     pub next: Option<String>,
     /// How many objects follow, if that is known.
     pub remaining: Option<usize>,
-    /// What the reader should know about this page.
+    /// Warnings to return with this page.
     pub warnings: Vec<String>,
 }
 

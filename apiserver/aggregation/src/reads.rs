@@ -1,4 +1,4 @@
-//! Get and list: selecting, the rules of versions, and the representations.
+//! The get and list verbs: selection, resource version semantics and representations.
 
 use std::sync::Arc;
 
@@ -14,16 +14,16 @@ use crate::snapshot::{Object, ObjectKey, Versioned};
 use crate::status::Status;
 use crate::table::{TableRequest, table};
 
-/// How a read is to be answered.
+/// The parameters of a get or list.
 #[derive(Clone, Copy)]
 pub struct ReadRequest<'a> {
     /// The query.
     pub options: &'a ListOptions,
-    /// The representation that was agreed on.
+    /// The negotiated representation.
     pub representation: Representation,
-    /// Who asks.
+    /// The authenticated caller.
     pub caller: &'a Caller,
-    /// The time that ages are counted to.
+    /// The current time, for ages.
     pub now: Timestamp,
 }
 

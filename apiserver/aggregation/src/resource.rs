@@ -1,7 +1,6 @@
-//! What a served resource declares, and the group that gathers them.
+//! The trait and definition of a served resource, and the API group that contains it.
 //!
-//! Discovery, OpenAPI, routing, tables and reads all follow from a [`Definition`]; there is no HTTP
-//! code per resource.
+//! Discovery, OpenAPI, routing, tables and reads all follow from a [`Definition`]; there is no HTTP code per resource.
 
 use std::sync::Arc;
 
@@ -13,7 +12,7 @@ use crate::paging::{ListQuery, Page, page_of};
 use crate::snapshot::{Object, ObjectKey, Snapshot, Versioned};
 use crate::status::Status;
 
-/// An answer that may take a while.
+/// The future that a resource's methods return.
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, Status>>;
 
 /// One kind of computed object.
@@ -75,7 +74,7 @@ pub trait Resource: Send + Sync {
         None
     }
 
-    /// Returns sentences that a reader should see beside the data, such as how old it is.
+    /// Returns warnings to send with the data, such as its age.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
     }
@@ -98,7 +97,7 @@ pub struct Definition {
     pub scope: Scope,
     /// The verbs served; discovery advertises exactly these.
     pub verbs: &'static [Verb],
-    /// One sentence for people, shown by `kubectl explain`.
+    /// The description shown by `kubectl explain`.
     pub description: &'static str,
     /// The columns after the name.
     pub columns: &'static [Column],
@@ -157,7 +156,7 @@ pub struct Column {
     pub name: &'static str,
     /// The type of the cells.
     pub column_type: ColumnType,
-    /// One sentence for people.
+    /// The description of the column.
     pub description: &'static str,
     /// `0` is always shown, anything above only in wide output.
     pub priority: u8,
@@ -166,11 +165,11 @@ pub struct Column {
 /// The type of a column's cells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ColumnType {
-    /// Text, and anything rendered here, such as an age.
+    /// Strings, including preformatted values such as ages.
     String,
-    /// Whole numbers.
+    /// Integers.
     Integer,
-    /// Truth values.
+    /// Booleans.
     Boolean,
 }
 

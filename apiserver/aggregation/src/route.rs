@@ -1,11 +1,11 @@
-//! Turns a path into what it names.
+//! Parses request paths into routes.
 
 use percent_encoding::percent_decode_str;
 
 use crate::resource::{ApiGroup, Resource, Scope};
 use crate::snapshot::ObjectKey;
 
-/// What a path names.
+/// The endpoint that a request path refers to.
 #[derive(Clone)]
 pub enum Route<'a> {
     /// `/`, the list of paths.
@@ -40,11 +40,11 @@ pub enum Route<'a> {
         /// The object.
         key: ObjectKey,
     },
-    /// Nothing that is served.
+    /// A path that is not served.
     Unknown,
 }
 
-/// A health question.
+/// A request to a health endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HealthPath<'a> {
     /// Whether readiness is asked for, rather than liveness.
@@ -54,7 +54,7 @@ pub struct HealthPath<'a> {
 }
 
 impl<'a> Route<'a> {
-    /// Finds what the path names. A resource under a wrong scope is unknown.
+    /// Parses a path. A resource requested with the wrong scope is unknown.
     pub fn parse(group: &'a ApiGroup, path: &'a str) -> Self {
         let segments: Vec<&str> = path
             .trim_matches('/')

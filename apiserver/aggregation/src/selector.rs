@@ -14,11 +14,11 @@ pub struct LabelSelector(pub Vec<LabelRequirement>);
 pub struct LabelRequirement {
     /// The label's key.
     pub key: String,
-    /// What must hold.
+    /// The condition on the label.
     pub operator: LabelOperator,
 }
 
-/// What must hold for a label.
+/// The operator of a label requirement.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum LabelOperator {
     /// The label is there and has one of these values.
@@ -181,11 +181,11 @@ fn parse_label_requirement(part: &str) -> Result<LabelRequirement, String> {
         let (key, operator) = head
             .trim()
             .rsplit_once(char::is_whitespace)
-            .ok_or_else(|| format!("{head:?} names no operator"))?;
+            .ok_or_else(|| format!("{head:?} has no operator"))?;
         return match operator {
             "in" => require(key.trim(), LabelOperator::In(values)),
             "notin" => require(key.trim(), LabelOperator::NotIn(values)),
-            other => Err(format!("{other:?} is no operator")),
+            other => Err(format!("{other:?} is not a valid operator")),
         };
     }
     require(part, LabelOperator::Exists)
@@ -205,7 +205,7 @@ fn valid_key(key: &str) -> Result<(), String> {
     if prefix_fits && !name.is_empty() && fits_label(name) {
         Ok(())
     } else {
-        Err(format!("{key:?} is no label key"))
+        Err(format!("{key:?} is not a valid label key"))
     }
 }
 
@@ -213,7 +213,7 @@ fn valid_value(value: &str) -> Result<String, String> {
     if fits_label(value) {
         Ok(value.to_owned())
     } else {
-        Err(format!("{value:?} is no label value"))
+        Err(format!("{value:?} is not a valid label value"))
     }
 }
 
@@ -230,7 +230,7 @@ fn fits_label(text: &str) -> bool {
 fn whole_number(text: &str) -> Result<i64, String> {
     text.trim()
         .parse()
-        .map_err(|_| format!("{text:?} is no whole number"))
+        .map_err(|_| format!("{text:?} is not an integer"))
 }
 
 fn split_escaped(text: &str) -> Vec<String> {
@@ -281,7 +281,7 @@ fn unescape(text: &str) -> Result<String, String> {
         match character {
             '\\' => match characters.next() {
                 Some(escaped @ ('\\' | ',' | '=')) => result.push(escaped),
-                _ => return Err(format!("{text:?} has an escape that means nothing")),
+                _ => return Err(format!("{text:?} has an invalid escape sequence")),
             },
             '=' | ',' => return Err(format!("{text:?} has an unescaped {character:?}")),
             other => result.push(other),

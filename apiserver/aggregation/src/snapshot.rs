@@ -21,17 +21,17 @@ use crate::history::{Change, History};
 pub struct Object {
     /// Namespace and name.
     pub key: ObjectKey,
-    /// A stable identity; it should change when the thing shown was made anew.
+    /// A stable UID. It should change when the underlying object is recreated.
     pub uid: String,
-    /// When the thing shown was made.
+    /// The creation time of the underlying object.
     pub created: Option<Timestamp>,
-    /// The generation of the thing shown.
+    /// The generation of the underlying object.
     pub generation: Option<i64>,
     /// Labels to select by.
     pub labels: BTreeMap<String, String>,
     /// Annotations.
     pub annotations: BTreeMap<String, String>,
-    /// What the object is derived from.
+    /// The owner references.
     pub owners: Vec<OwnerReference>,
     /// Everything beside `apiVersion`, `kind` and `metadata`.
     pub body: Map<String, Value>,
@@ -87,7 +87,7 @@ impl Object {
     }
 }
 
-/// Where an object is. Sorted by namespace, then name, which is the order of every list.
+/// The namespace and name of an object. Lists are sorted in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ObjectKey {
     /// The namespace; `None` for a cluster-scoped object.
@@ -192,10 +192,10 @@ impl Snapshot {
     }
 }
 
-/// Hands out versions: whole numbers that grow, also over a restart, with no storage.
+/// Allocates resource versions that increase across restarts without storage.
 ///
-/// A version is the time in microseconds, or one more than the last one where the clock did not
-/// move or went back. Share one between all resources of a process.
+/// A version is the time in microseconds, or the previous version plus one if the clock did not advance. Share one
+/// allocator between all resources of a process.
 #[derive(Debug, Default)]
 pub struct Revisions(AtomicU64);
 

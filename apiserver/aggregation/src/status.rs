@@ -1,4 +1,4 @@
-//! The answers that say no: `Status` objects with the code, reason and sentence clients expect.
+//! Error responses: `Status` objects with the code, reason and message that clients expect.
 
 use http::header::{ALLOW, HeaderMap, HeaderValue, RETRY_AFTER};
 use serde::Serialize;
@@ -71,7 +71,7 @@ impl Cause {
 }
 
 impl Status {
-    /// The request carries no credential, or none that holds.
+    /// The request has no valid credential.
     pub fn unauthorized() -> Self {
         Self::new(401, "Unauthorized", "Unauthorized")
     }
@@ -173,12 +173,12 @@ impl Status {
         Self::new(400, "BadRequest", message)
     }
 
-    /// The query breaks a rule that holds between its parameters.
+    /// The query combines parameters in an invalid way.
     pub fn invalid_list_options(causes: Vec<Cause>) -> Self {
         Self::invalid("meta.k8s.io", "ListOptions", "", causes)
     }
 
-    /// A submitted object breaks a rule.
+    /// A submitted object is invalid.
     pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<Cause>) -> Self {
         let sentences: Vec<String> = causes
             .iter()
@@ -197,7 +197,7 @@ impl Status {
         })
     }
 
-    /// Nothing that the client accepts is served.
+    /// None of the accepted media types is supported.
     pub fn not_acceptable() -> Self {
         Self::new(
             406,
@@ -237,7 +237,7 @@ impl Status {
         Self::new(413, "RequestEntityTooLarge", message)
     }
 
-    /// Something that the answer needs is not there at the moment.
+    /// A dependency is temporarily unavailable.
     pub fn unavailable(message: impl Into<String>) -> Self {
         Self::new(503, "ServiceUnavailable", message)
     }
@@ -257,26 +257,25 @@ impl Status {
         })
     }
 
-    /// The answer took too long.
+    /// The request timed out.
     pub fn timed_out() -> Self {
-        let message = "Timeout: the answer was not ready in time, try again";
+        let message = "Timeout: the request did not complete in time, try again";
         Self::new(504, "Timeout", message).with_details(Details {
             retry_after_seconds: Some(1),
             ..Details::default()
         })
     }
 
-    /// Too many requests are being answered.
+    /// Too many requests are in flight.
     pub fn too_many_requests() -> Self {
-        let message = "too many requests are being answered, try again later";
+        let message = "too many requests, try again later";
         Self::new(429, "TooManyRequests", message).with_details(Details {
             retry_after_seconds: Some(1),
             ..Details::default()
         })
     }
 
-    /// Something that the answer needs did not work. The message goes to the caller and so must
-    /// not hold an internal cause.
+    /// An internal error. The message is returned to the caller, so it must not contain internal details.
     pub fn internal(message: impl Into<String>) -> Self {
         Self::new(500, "InternalError", message)
     }
@@ -286,12 +285,12 @@ impl Status {
         self.code
     }
 
-    /// Returns the reason word.
+    /// Returns the machine-readable reason.
     pub fn reason(&self) -> &'static str {
         self.reason
     }
 
-    /// Returns the sentence for the caller.
+    /// Returns the message for the caller.
     pub fn message(&self) -> &str {
         &self.message
     }

@@ -1,4 +1,4 @@
-//! Rows and columns for people.
+//! The `Table` representation that `kubectl get` prints.
 
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
@@ -16,7 +16,7 @@ pub struct TableRequest {
     pub version: MetaVersion,
     /// How much of each object a row carries.
     pub include_object: IncludeObject,
-    /// The time that ages are counted to.
+    /// The current time, for ages.
     pub now: Timestamp,
 }
 
@@ -68,7 +68,7 @@ fn column_definitions(definition: &Definition) -> Vec<Value> {
     std::iter::once(name).chain(others).collect()
 }
 
-/// Writes the time since a moment the way `kubectl` does: two units while they matter, then one.
+/// Formats an age as `kubectl` does, with one or two units.
 pub fn age(since: Timestamp, now: Timestamp) -> String {
     let seconds = now.as_second() - since.as_second();
     let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);

@@ -1,5 +1,4 @@
-//! The TLS side of the listener: a certificate that can be replaced at any time, and clients that
-//! may show any certificate.
+//! TLS for the listener: a replaceable serving certificate, and optional client certificates that are verified later.
 
 use std::sync::Arc;
 
@@ -13,12 +12,11 @@ use rustls::{DigitallySignedStruct, DistinguishedName, ServerConfig, SignatureSc
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
-/// The serving certificate in use. New connections take whatever was installed last; living ones
-/// keep what they have.
+/// The current serving certificate. New connections use the latest one installed; open connections keep theirs.
 #[derive(Debug, Default)]
 pub struct ServingCertificate(ArcSwapOption<CertifiedKey>);
 
-/// A certificate or key that cannot be served with.
+/// An invalid serving certificate or key.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// The chain is not PEM or holds no certificate.
@@ -80,8 +78,8 @@ pub fn server_config(certificate: Arc<ServingCertificate>) -> Result<ServerConfi
     Ok(config)
 }
 
-/// Accepts any chain, but only from who holds its key: the handshake signature is checked. Which
-/// authorities count may change while the connection lives, so the chain is judged for each request.
+/// Accepts any chain if the handshake signature proves possession of its key. The trusted CAs may change while the
+/// connection is open, so the chain is verified for each request.
 #[derive(Debug)]
 struct AnyClientCertificate(Arc<CryptoProvider>);
 

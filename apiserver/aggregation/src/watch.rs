@@ -28,7 +28,7 @@ const LONGEST: Duration = Duration::from_secs(60 * 60);
 /// Marks the bookmark behind the last initial event.
 const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 
-/// What is to be watched, and for whom.
+/// The parameters of a watch.
 pub struct WatchRequest {
     /// The group of the resource.
     pub group: ApiGroup,
@@ -40,7 +40,7 @@ pub struct WatchRequest {
     pub options: ListOptions,
     /// The representation of each object.
     pub representation: Representation,
-    /// Who watches.
+    /// The authenticated caller.
     pub caller: Caller,
     /// Ends the watch.
     pub stop: CancellationToken,

@@ -1,14 +1,14 @@
-//! Who may see the content of objects. The right to read a view shows only names, paths and reasons.
+//! Access control for object content. Permission to read a view shows only names, paths and reasons.
 
 use aggregation::Permission;
 use model::{ResourceId, TargetKey};
 
 use crate::Planner;
 
-/// Returns what a caller must be allowed to do to see content of an object, or of the folder.
+/// Returns the permission needed to see the content of an object or of the folder.
 ///
-/// The rights in another cluster cannot be asked for. Whoever may update the target could have the
-/// content written to a folder of their choice, so that right is asked for instead.
+/// Permissions in another cluster cannot be reviewed. Anyone who may update the target could have the content written
+/// to a folder of their choice, so that permission is required instead.
 pub(crate) fn to_content(
     planner: &dyn Planner,
     target: &TargetKey,

@@ -1,4 +1,4 @@
-//! `BranchStatus`: one `GitBranch`, live.
+//! `BranchStatus`: the live state of one `GitBranch`.
 
 use std::sync::Arc;
 
@@ -21,23 +21,23 @@ use serde_json::{Map, Value, json};
 use crate::Views;
 use crate::time::{text, timestamp};
 
-/// The resource.
+/// The `BranchStatus` resource.
 pub struct BranchStatuses {
     definition: Definition,
     views: Views,
 }
 
-/// What one object holds beside its metadata.
+/// The fields of a `BranchStatus` other than its metadata.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Body {
-    /// Which branch of which repository it is about.
+    /// The repository and branch.
     spec: Spec,
-    /// What the branch writer last said.
+    /// The latest state of the branch writer.
     status: Status,
 }
 
-/// Which branch of which repository it is about.
+/// The repository and branch.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Spec {
@@ -49,22 +49,22 @@ struct Spec {
     branch: String,
 }
 
-/// What the branch writer last said. Times are absolute; kubectl shows some of them as ages.
+/// The latest state of the branch writer. Times are absolute; kubectl shows some of them as ages.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Status {
     /// Ready says that publishing works, and Published that every accepted change has been pushed.
     conditions: Vec<Condition>,
-    /// True when nothing stands in the way of publishing.
+    /// True when nothing blocks publishing.
     ready: bool,
-    /// Why it is not ready: Unreachable, Credential, PushRefused, ParentMissing, Contended, Store, Signing,
-    /// Waiting for a turn at the host, or JournalUnread.
+    /// Why it is not ready: Unreachable, Credential, PushRefused, ParentMissing, Contended, Store, Signing, Waiting
+    /// (queued by the concurrency limit for the host) or JournalUnread.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
-    /// What happened, in a sentence.
+    /// A human-readable description of the state.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<String>,
-    /// Since when publishing does not work.
+    /// When publishing started to fail.
     #[serde(skip_serializing_if = "Option::is_none")]
     failing_since: Option<String>,
     /// How many attempts failed in a row.
@@ -73,24 +73,23 @@ struct Status {
     /// When the next attempt is made.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_retry_at: Option<String>,
-    /// The tip of the branch on the remote; absent until something has looked, empty while the branch is
-    /// not there.
+    /// The tip of the branch on the remote; absent until the remote has been read, empty if the branch does not exist.
     #[serde(skip_serializing_if = "Option::is_none")]
     commit: Option<String>,
-    /// When the tip was last proved.
+    /// When the tip was last verified.
     #[serde(skip_serializing_if = "Option::is_none")]
     verified_at: Option<String>,
-    /// What proved it: Push or Fetch.
+    /// The operation that verified the tip: Push or Fetch.
     #[serde(skip_serializing_if = "Option::is_none")]
     verified_by: Option<String>,
     /// The open commit window.
     #[serde(skip_serializing_if = "Option::is_none")]
     window: Option<Window>,
-    /// Decided or closed writes that are not on the remote.
+    /// The number of writes that have not been pushed yet.
     pending_writes: usize,
     /// Objects in the open window and in pending writes.
     pending_objects: usize,
-    /// Since when the oldest write waits.
+    /// When the oldest pending write was queued.
     #[serde(skip_serializing_if = "Option::is_none")]
     oldest_pending_at: Option<String>,
     /// Bytes that count against the buffer.
@@ -112,9 +111,9 @@ struct Condition {
     type_: &'static str,
     /// True, False or Unknown.
     status: &'static str,
-    /// Why, in one word.
+    /// The machine-readable reason.
     reason: String,
-    /// Why, in a sentence.
+    /// The human-readable message.
     message: String,
 }
 
@@ -122,12 +121,12 @@ struct Condition {
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Window {
-    /// Whose changes it collects; absent when nobody is named.
+    /// The author of the changes; absent if unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     author: Option<String>,
     /// The GitTarget that it collects for, as namespace/name.
     target: String,
-    /// How many objects it holds.
+    /// The number of objects in the window.
     entries: usize,
     /// When it was opened.
     opened_at: String,
@@ -210,7 +209,7 @@ const COLUMNS: &[Column] = &[
     column(
         "Intake",
         ColumnType::String,
-        "Whether changes are taken in.",
+        "Whether new changes are accepted.",
         1,
     ),
     column("Message", ColumnType::String, "What happened.", 1),
@@ -230,7 +229,7 @@ const fn column(
     }
 }
 
-/// How many refusals of a target are spelled out.
+/// The maximum number of refusals listed per target.
 const SPELLED_OUT: usize = 20;
 
 impl BranchStatuses {
@@ -318,7 +317,7 @@ fn definition() -> Definition {
         categories: &["gitops"],
         scope: Scope::Namespaced,
         verbs: &[Verb::Get, Verb::List, Verb::Watch],
-        description: "BranchStatus shows one GitBranch as its writer sees it at this moment; it is computed, not stored.",
+        description: "BranchStatus shows the live state of the writer of one GitBranch; it is computed, not stored.",
         columns: COLUMNS,
         selectable_fields: &["spec.branch", "spec.repository", "status.reason"],
         schema: schema_of::<Body>(),
@@ -382,10 +381,10 @@ fn conditions(view: &BranchView, status: &Status) -> Vec<Condition> {
         not_checked("Published")
     } else if status.targets.iter().any(|target| target.refused_count > 0) {
         let message =
-            "nothing waits to be pushed, but some changes are refused; see kubectl get refusal";
+            "no changes are pending, but some changes are refused; see kubectl get refusal";
         condition("Published", "True", "NothingPending", message)
     } else {
-        let message = "nothing waits to be pushed";
+        let message = "no changes are pending";
         condition("Published", "True", "NothingPending", message)
     };
     vec![ready, published]
@@ -467,7 +466,7 @@ fn status(view: &BranchView) -> Status {
         status.ready = false;
         status.reason = Some("JournalUnread".to_owned());
         status.message = Some(format!(
-            "the journal is not read since {}, and nothing is mirrored before it is",
+            "the journal has been unread since {}; nothing is mirrored until it is read",
             text(since)
         ));
     }

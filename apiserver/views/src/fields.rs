@@ -16,7 +16,7 @@ pub(crate) enum Content {
     Hidden,
 }
 
-/// What the view is about.
+/// The target and object that the view describes.
 #[derive(Clone, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Subject {
@@ -50,7 +50,7 @@ pub(crate) struct PlacementStatus {
     /// LeftOut (not mirrored on purpose) or Retained (the object is gone and the prune mode keeps the
     /// document). A review says Unknown to a caller who may not see the content.
     action: Action,
-    /// The commit that this was planned on; absent in an empty repository.
+    /// The commit that the result is based on; absent in an empty repository.
     #[serde(skip_serializing_if = "Option::is_none")]
     commit: Option<String>,
     /// The main file, from the root of the repository.
@@ -59,13 +59,13 @@ pub(crate) struct PlacementStatus {
     /// The files that change. A list shows only the main file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     files: Vec<File>,
-    /// What chose the path of a new document.
+    /// The rule that chose the path of a new document.
     #[serde(skip_serializing_if = "Option::is_none")]
     placement: Option<Placement>,
-    /// Why nothing is written, in one word.
+    /// The machine-readable reason why nothing is written.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<&'static str>,
-    /// Why nothing is written, in a sentence.
+    /// A human-readable explanation of why nothing is written.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<String>,
     /// The unified diff for this object alone. Not in lists, and never with the content of a sensitive object.
@@ -88,7 +88,7 @@ struct File {
     action: FileAction,
 }
 
-/// What chose a path.
+/// The rule that chose a path.
 #[derive(Serialize, JsonSchema)]
 struct Placement {
     /// One of by_type, default, kustomize_root and builtin.
@@ -132,9 +132,9 @@ pub(crate) struct RefusalStatus {
     /// The line in Git that gives the field its value.
     #[serde(skip_serializing_if = "Option::is_none")]
     supplier: Option<Supplier>,
-    /// What happened.
+    /// A human-readable description of the refusal.
     message: String,
-    /// What to do.
+    /// How to resolve the refusal.
     remedy: String,
     /// A change that ends the refusal, if one is known.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -178,7 +178,7 @@ struct Supplier {
 /// A change of a file or a setting.
 #[derive(Serialize, JsonSchema)]
 struct Fix {
-    /// What to do, in a sentence.
+    /// A description of the change.
     action: String,
     /// The file to change.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -34,10 +34,10 @@ const COLUMNS: &[Column] = &[
     column("Action", "What happens to its document.", 0),
     column("Path", "The main file.", 0),
     column("Reason", "Why nothing is written.", 1),
-    column("Commit", "The commit that this was planned on.", 1),
+    column("Commit", "The commit that the preview is based on.", 1),
 ];
 
-/// The resource.
+/// The `PlacementPreview` resource.
 pub struct PlacementPreviews {
     definition: Definition,
     views: Views,

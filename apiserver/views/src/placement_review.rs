@@ -21,7 +21,7 @@ use crate::{GROUP, Views, access, names};
 
 const KIND: &str = "PlacementReview";
 
-/// The resource.
+/// The `PlacementReview` resource.
 pub struct PlacementReviews {
     definition: Definition,
     views: Views,
@@ -29,9 +29,9 @@ pub struct PlacementReviews {
 
 #[derive(Serialize, JsonSchema)]
 struct Body {
-    /// The question.
+    /// The target and manifest to review.
     spec: Spec,
-    /// The answer.
+    /// The result of the review.
     status: Option<ReviewStatus>,
 }
 
@@ -126,7 +126,7 @@ impl PlacementReviews {
             PlanError::Unavailable(_) => Status::unavailable(failure(&target, &error)),
         })?;
         let planned = plan.objects.first();
-        let planned = planned.ok_or_else(|| Status::internal("the plan has no answer"))?;
+        let planned = planned.ok_or_else(|| Status::internal("the planner returned no result"))?;
 
         spec.object = identity_of(planned);
         let selects = |collection: &Collection| {

@@ -1,4 +1,4 @@
-//! What the views need to know about targets and cannot read from the board.
+//! The interface to the planner, for target data that is not on the board.
 
 use std::sync::Arc;
 
@@ -22,20 +22,20 @@ pub trait Planner: Send + Sync {
     /// Returns a type as the cluster of a target serves it.
     fn served(&self, target: &TargetKey, type_id: &TypeId) -> Option<ServedType>;
 
-    /// Returns what the branch writer found out about the refusals of a target.
+    /// Returns the branch writer's explanations for the refusals of a target.
     fn explanations(&self, target: &TargetKey) -> Option<Arc<Explanations>>;
 
-    /// Answers a question. Blocks: it reads the source cluster and the local store.
+    /// Computes a plan. Blocks while it reads the source cluster and the local store.
     ///
     /// # Errors
-    /// Says why there is no answer.
+    /// Fails if the cluster or branch cannot be read, or the manifest is invalid.
     fn plan(&self, target: &TargetKey, question: &Question) -> Result<Plan, PlanError>;
 
     /// Frees what was kept for further questions and has not been used for a while.
     fn expire(&self);
 }
 
-/// What is to be planned.
+/// A request to the planner.
 pub enum Question {
     /// Everything that the rules select, without diffs.
     All,
@@ -47,25 +47,25 @@ pub enum Question {
     Delete(Map<String, Value>),
 }
 
-/// Why a question has no answer.
+/// The reason a plan could not be computed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PlanError {
     /// The cluster or the branch cannot be read at the moment.
     Unavailable(String),
-    /// The manifest of the question cannot be used.
+    /// The submitted manifest is invalid.
     InvalidManifest(String),
 }
 
-/// The answer to a question.
+/// The result of planning.
 #[derive(Default)]
 pub struct Plan {
     /// The commit that it was planned on; `None` in an empty repository.
     pub commit: Option<CommitId>,
-    /// What becomes of each object.
+    /// The result for each object.
     pub objects: Vec<Planned>,
 }
 
-/// What becomes of one object.
+/// The planned result for one object.
 pub struct Planned {
     /// The object.
     pub id: ResourceId,
@@ -112,7 +112,7 @@ pub enum FileAction {
 }
 
 impl Planned {
-    /// Returns an answer that says nothing but the action.
+    /// Creates a result with only the action set.
     pub fn new(id: ResourceId, served: Arc<ServedType>, action: Action) -> Self {
         Self {
             id,

@@ -1,4 +1,4 @@
-//! The one task that turns the board into objects, when somebody wants to read them.
+//! The task that projects the board into view objects on demand.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,9 +26,9 @@ const PAUSE: Duration = Duration::from_millis(100);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
 /// The warning for readers of a process that does not lead yet.
 const STANDBY: &str =
-    "the operator waits for the leader election Lease, so its views are empty; try again shortly";
+    "the operator is waiting for the leader election Lease, so its views are empty; try again shortly";
 
-/// What requests are served from.
+/// The shared state from which requests are served.
 #[derive(Clone)]
 pub struct Views {
     pub(crate) branch_statuses: SnapshotReader,
@@ -222,8 +222,8 @@ impl Branch {
         }
     }
 
-    /// Takes a new view. Returns the refusals of the targets for which they changed, and adds the keys
-    /// of their earlier ones to `old`.
+    /// Stores a new view. Returns the refusals of the targets whose refusals changed, and adds the keys of their
+    /// earlier ones to `old`.
     fn take(
         &mut self,
         view: Arc<BranchView>,

@@ -10,7 +10,7 @@ use crate::planner::{Plan, PlanError, Planner, Question};
 
 /// How many plans are computed at the same time.
 const RUNNING: usize = 2;
-/// How many more requests wait; the rest are told to come back.
+/// The maximum number of queued requests; further ones are rejected and should be retried.
 const WAITING: usize = 8;
 
 pub(crate) struct Queue {
@@ -18,7 +18,7 @@ pub(crate) struct Queue {
     running: Arc<Semaphore>,
 }
 
-/// The right to compute one plan.
+/// Permit to compute one plan.
 pub(crate) struct Slot([OwnedSemaphorePermit; 2]);
 
 impl Queue {

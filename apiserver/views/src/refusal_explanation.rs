@@ -1,4 +1,4 @@
-//! `RefusalExplanation`: one refusal that stands, with its cause and its fix.
+//! `RefusalExplanation`: one current refusal, with its cause and fix.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ const COLUMNS: &[Column] = &[
     column("Message", "What happened.", 1),
 ];
 
-/// The resource.
+/// The `RefusalExplanation` resource.
 pub struct RefusalExplanations {
     definition: Definition,
     views: Views,
@@ -133,7 +133,7 @@ impl Resource for RefusalExplanations {
     }
 }
 
-/// Projects the first refusals of a target. The board says which stand; the explanations add details.
+/// Projects the first refusals of a target. The board lists the current ones; the explanations add details.
 pub(crate) fn project(
     planner: &dyn Planner,
     target: &TargetKey,

@@ -1,9 +1,9 @@
-//! Moments as people and clients read them.
+//! Timestamp conversion and formatting.
 
 use jiff::Timestamp;
 use model::Millis;
 
-/// Returns the moment, or the epoch for one that no calendar holds.
+/// Converts a time; one that is out of range becomes the epoch.
 pub(crate) fn timestamp(at: Millis) -> Timestamp {
     i64::try_from(at)
         .ok()
@@ -11,7 +11,7 @@ pub(crate) fn timestamp(at: Millis) -> Timestamp {
         .unwrap_or_default()
 }
 
-/// Returns the moment to the second, as Kubernetes writes times.
+/// Formats a time to the second, as Kubernetes does.
 pub(crate) fn text(at: Millis) -> String {
     timestamp(at).strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }

@@ -35,7 +35,7 @@ impl Tier {
     }
 }
 
-/// How far a later fact could still overturn a match.
+/// How likely a later fact is to overturn a match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Strength {
     /// No other request can have made the change.
@@ -46,7 +46,7 @@ pub(crate) enum Strength {
     Weak,
 }
 
-/// What the facts say about a change.
+/// The result of matching facts against a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Evidence<'a> {
     Found(&'a Fact, Tier, Strength),

@@ -37,7 +37,7 @@ pub struct Fact {
     pub action: Action,
 }
 
-/// What a request did.
+/// The effect of a request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Action {

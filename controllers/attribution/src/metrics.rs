@@ -9,7 +9,7 @@ use prometheus::{Histogram, IntCounter, IntGauge};
 const RESOLUTIONS: FamilySpec<5> = FamilySpec {
     name: "attribution_resolutions_total",
     labels: ["tier", "actor_kind", "group", "version", "resource"],
-    meaning: "Author lookups, by the evidence that answered them.",
+    meaning: "Author lookups, by the kind of evidence that resolved them.",
     act: "`tier=\"absent\"` rises: audit events are missing or late; check the audit policy and the webhook's batch wait.",
 };
 
@@ -17,7 +17,7 @@ const WAIT: FamilySpec<5> = FamilySpec {
     name: "attribution_resolution_wait_seconds",
     labels: ["tier", "event_kind", "group", "version", "resource"],
     meaning: "Time that a change waited for its author.",
-    act: "Exact matches come close to the grace: lower the webhook's batch wait or raise the grace.",
+    act: "Exact matches come close to the grace period: lower the webhook's batch wait or raise the grace period.",
 };
 const WAIT_BUCKETS: &[f64] = &[0.001, 0.01, 0.1, 0.25, 0.5, 1.0, 2.0, 3.0, 5.0, 10.0];
 

@@ -37,7 +37,7 @@ pub struct Settings {
     pub collection_window: Duration,
 }
 
-/// What this process has seen of an audit route.
+/// The state of an audit route, as observed by this process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RouteStatus {
     /// At least one fact has arrived.
@@ -159,7 +159,7 @@ impl Resolver {
         }
     }
 
-    /// Waits up to the grace for the fact of an object's creation. No later write answers.
+    /// Waits up to the grace period for the fact of an object's creation. Later writes never match.
     pub async fn creator(&self, route: &str, type_id: &TypeId, uid: &Uid) -> Option<Identity> {
         let key = (route.to_owned(), type_id.clone());
         let mut changed = self.state().index.partition(&key).changed.subscribe();
@@ -221,7 +221,7 @@ impl State {
     }
 }
 
-/// Names the authors of the changes that one watch sees. Cheap to clone.
+/// Resolves the authors of the changes that one watch sees. Cheap to clone.
 #[derive(Clone)]
 pub struct WatchResolver(Arc<Watch>);
 

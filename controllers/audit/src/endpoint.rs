@@ -1,4 +1,4 @@
-//! Answers one audit request.
+//! The HTTP handler of the audit webhook.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,7 +19,7 @@ use crate::transport::Transport;
 const PATH: &str = "/audit-webhook";
 /// Bytes of request bodies that are held at a time, unless one request may be larger.
 const BODY_BUDGET: u32 = 32 << 20;
-/// What a request takes of the budget at least; this bounds the number of concurrent requests.
+/// The minimum share of the budget per request, which bounds the number of concurrent requests.
 const MIN_CHARGE: u32 = 1 << 20;
 /// How long a request waits for its share of the budget before it is rejected.
 const ADMISSION_TIMEOUT: Duration = Duration::from_millis(500);

@@ -24,7 +24,7 @@ pub(super) fn plain(value: &Value) -> Result<String, String> {
         }
         Value::Object(object) => object.printed().ok_or_else(|| {
             let kind = object.kind();
-            format!("{kind} cannot be printed as a whole; name a field of it")
+            format!("{kind} cannot be printed as a whole; select one of its fields")
         }),
     }
 }
@@ -119,11 +119,11 @@ impl Verb {
         let mut characters = rest.chars();
         verb.letter = characters
             .next()
-            .ok_or("printf ends with a verb that has no letter")?;
+            .ok_or("the printf format ends with an incomplete verb")?;
         match verb.letter {
             's' | 'v' | 'q' | 'd' | 't' => Ok((verb, characters.as_str())),
             letter => Err(format!(
-                "printf does not support %{letter} here; there are %s, %v, %q, %d, %t and %%"
+                "printf does not support %{letter} here; supported verbs: %s, %v, %q, %d, %t and %%"
             )),
         }
     }
@@ -186,7 +186,7 @@ impl Verb {
         let is_cut = self.precision.is_some() && self.letter != 's';
         if self.zeros || self.sign || is_cut {
             return Err(format!(
-                "printf does not support this form of {} for a text",
+                "printf does not support this form of {} for a string",
                 self.shown()
             ));
         }
@@ -237,7 +237,7 @@ fn quoted(text: &str) -> Result<String, String> {
             '\n' => quoted.push_str("\\n"),
             '\t' => quoted.push_str("\\t"),
             ' '..='~' => quoted.push(c),
-            _ => return Err("printf %q takes ASCII texts only".to_owned()),
+            _ => return Err("printf %q supports only ASCII strings".to_owned()),
         }
     }
     quoted.push('"');

@@ -97,15 +97,15 @@ pub(super) fn call(function: Function, arguments: &[Value]) -> Result<Value, Str
         (Function::Index, [value, keys @ ..]) => keys
             .iter()
             .try_fold(value.clone(), |value, key| index(&value, key)),
-        (Function::Index, []) => wants("a list or a map, and what to take from it"),
+        (Function::Index, []) => wants("a list or a map, and an index or key"),
         (Function::Slice, [value, bounds @ ..]) => slice(value, bounds),
-        (Function::Slice, []) => wants("a text or a list, and where to cut it"),
+        (Function::Slice, []) => wants("a string or a list, and the slice bounds"),
         (Function::Print, values) => format::spaced(values).map(Value::text),
         (Function::Println, values) => format::line(values).map(Value::text),
         (Function::Printf, [Value::Text(template), values @ ..]) => {
             format::formatted(template, values).map(Value::text)
         }
-        (Function::Printf, _) => wants("a text with verbs first"),
+        (Function::Printf, _) => wants("a format string first"),
     }
 }
 
@@ -156,7 +156,7 @@ fn index(value: &Value, key: &Value) -> Result<Value, String> {
         (Value::List(items), Value::Integer(at)) => usize::try_from(*at)
             .ok()
             .and_then(|at| items.get(at).cloned())
-            .ok_or_else(|| format!("the list has {} entries, and none at {at}", items.len())),
+            .ok_or_else(|| format!("the list has {} entries; index {at} is out of range", items.len())),
         (Value::Map { entries, missing }, Value::Text(name)) => {
             Ok(entries.get(&**name).unwrap_or(missing).clone())
         }
@@ -172,16 +172,16 @@ fn slice(value: &Value, bounds: &[Value]) -> Result<Value, String> {
     let length = match value {
         Value::Text(text) => text.len(),
         Value::List(items) => items.len(),
-        other => return Err(format!("slice cannot cut {}", other.kind())),
+        other => return Err(format!("cannot slice {}", other.kind())),
     };
     let bound = |at: usize, otherwise: usize| match bounds.get(at) {
         None => Ok(otherwise),
         Some(Value::Integer(bound)) => usize::try_from(*bound)
             .ok()
             .filter(|bound| *bound <= length)
-            .ok_or_else(|| format!("slice cannot cut at {bound}: the length is {length}")),
+            .ok_or_else(|| format!("slice bound {bound} is out of range: the length is {length}")),
         Some(other) => Err(format!(
-            "slice cuts at numbers, and this is {}",
+            "a slice bound must be a number, not {}",
             other.kind()
         )),
     };
@@ -190,14 +190,14 @@ fn slice(value: &Value, bounds: &[Value]) -> Result<Value, String> {
     }
     let (from, to) = (bound(0, 0)?, bound(1, length)?);
     if from > to {
-        return Err(format!("slice cannot cut from {from} to {to}"));
+        return Err(format!("invalid slice bounds: {from} to {to}"));
     }
     match value {
         Value::Text(text) => text
             .get(from..to)
             .map(Value::text)
-            .ok_or_else(|| "slice would cut a character in two".to_owned()),
+            .ok_or_else(|| "slice would split a multi-byte character".to_owned()),
         Value::List(items) => Ok(Value::List(items[from..to].into())),
-        other => Err(format!("slice cannot cut {}", other.kind())),
+        other => Err(format!("cannot slice {}", other.kind())),
     }
 }

@@ -134,7 +134,7 @@ impl<'a> Lexer<'a> {
             match next {
                 '(' => depth += 1,
                 ')' if depth == 0 => {
-                    return Err(OffsetError::new(self.at, "a parenthesis closes nothing"));
+                    return Err(OffsetError::new(self.at, "unexpected closing parenthesis"));
                 }
                 ')' => depth -= 1,
                 _ => {}
@@ -198,11 +198,11 @@ impl<'a> Lexer<'a> {
                 (Token::Word(name.to_owned()), name.len())
             }
             '\0'..='\x7f' => {
-                let problem = format!("{next:?} has no meaning inside an action");
+                let problem = format!("unexpected {next:?} inside an action");
                 return Err(OffsetError::new(from, problem));
             }
             _ => {
-                let problem = "names inside an action are written in ASCII letters and digits";
+                let problem = "names inside an action may contain only ASCII letters and digits";
                 return Err(OffsetError::new(from, problem));
             }
         };
@@ -217,7 +217,7 @@ impl<'a> Lexer<'a> {
                 None => OffsetError::new(action, "the action is not closed by }}"),
                 Some(c) => OffsetError::new(
                     self.at,
-                    format!("{c:?} cannot follow what stands before it"),
+                    format!("unexpected character {c:?}"),
                 ),
             });
         }
@@ -274,13 +274,13 @@ impl<'a> Lexer<'a> {
             Some(value) => Ok((Token::Integer(value), text.len())),
             None => Err(OffsetError::new(
                 self.at,
-                format!("{text:?} is no number that is supported: only whole decimal numbers are"),
+                format!("unsupported number {text:?}: only decimal integers are supported"),
             )),
         }
     }
 
     fn quoted(&self) -> Result<(Token, usize), OffsetError> {
-        let open = || OffsetError::new(self.at, "the quoted text is not closed on its line");
+        let open = || OffsetError::new(self.at, "unterminated quoted string");
         let mut text = String::new();
         let mut characters = self.rest().char_indices().skip(1);
         while let Some((offset, c)) = characters.next() {
@@ -309,7 +309,7 @@ impl<'a> Lexer<'a> {
             _ => 0,
         };
         let unknown = || {
-            let problem = format!("the escape \\{escaped} is not supported in a quoted text");
+            let problem = format!("the escape \\{escaped} is not supported in a quoted string");
             OffsetError::new(self.at + offset, problem)
         };
         let code: String = characters.take(digits).map(|(_, digit)| digit).collect();
@@ -335,7 +335,7 @@ impl<'a> Lexer<'a> {
         let rest = &self.rest()[1..];
         let end = rest
             .find('`')
-            .ok_or_else(|| OffsetError::new(self.at, "the raw text is not closed by `"))?;
+            .ok_or_else(|| OffsetError::new(self.at, "the raw string is not closed by `"))?;
         Ok((Token::Quoted(rest[..end].replace('\r', "")), end + 2))
     }
 }

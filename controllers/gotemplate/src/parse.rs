@@ -21,8 +21,8 @@ pub(super) fn parse(tokens: Vec<Placed>) -> Result<Vec<Node>, OffsetError> {
     };
     let (nodes, stop) = parser.nodes()?;
     match stop {
-        Stop::End(at) => Err(OffsetError::new(at, "this end closes nothing")),
-        Stop::Else(at) => Err(OffsetError::new(at, "this else belongs to nothing")),
+        Stop::End(at) => Err(OffsetError::new(at, "unexpected end: no if, range or with is open")),
+        Stop::Else(at) => Err(OffsetError::new(at, "unexpected else: no if, range or with is open")),
         Stop::Source => Ok(nodes),
     }
 }
@@ -166,7 +166,7 @@ impl Parser {
         let pipeline = self.pipeline(place)?;
         let (then, stop) = self.nodes()?;
         let otherwise = match stop {
-            Stop::Source => return Err(OffsetError::new(at, "the control has no end")),
+            Stop::Source => return Err(OffsetError::new(at, "this if, range or with has no end")),
             Stop::End(_) => Vec::new(),
             Stop::Else(_) => self.otherwise(control, at)?,
         };
@@ -195,8 +195,8 @@ impl Parser {
         self.close("else")?;
         match self.nodes()? {
             (nodes, Stop::End(_)) => Ok(nodes),
-            (_, Stop::Else(at)) => Err(OffsetError::new(at, "this else follows another one")),
-            (_, Stop::Source) => Err(OffsetError::new(at, "the control has no end")),
+            (_, Stop::Else(at)) => Err(OffsetError::new(at, "duplicate else")),
+            (_, Stop::Source) => Err(OffsetError::new(at, "this if, range or with has no end")),
         }
     }
 
@@ -265,7 +265,7 @@ impl Parser {
         self.skip_space();
         match self.peek() {
             Some(Token::Declare) => Ok(name),
-            _ => Err(OffsetError::new(comma, "two variables need := behind them")),
+            _ => Err(OffsetError::new(comma, "two variables must be followed by :=")),
         }
     }
 
@@ -360,7 +360,7 @@ impl Parser {
             _ => return Err(OffsetError::new(at, "a value is expected here")),
         };
         match self.peek() {
-            Some(Token::Field(_)) => Err(OffsetError::new(at, "this has no fields")),
+            Some(Token::Field(_)) => Err(OffsetError::new(at, "this value has no fields")),
             _ => Ok(operand),
         }
     }
@@ -386,7 +386,7 @@ fn word_operand(word: &str, at: usize) -> Result<Operand, OffsetError> {
             None => Err(OffsetError::new(
                 at,
                 format!(
-                    "the function {word} is not supported; there are {}",
+                    "the function {word} is not supported; supported functions: {}",
                     Function::names()
                 ),
             )),

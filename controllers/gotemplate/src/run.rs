@@ -124,7 +124,7 @@ impl<'a> Run<'a> {
                 .collect(),
             other => {
                 let problem = format!(
-                    "range goes over a list or a map, and this is {}",
+                    "range needs a list or a map, not {}",
                     other.kind()
                 );
                 return Err(OffsetError::new(at, problem));
@@ -197,7 +197,7 @@ impl<'a> Run<'a> {
                 self.path(root, path, at, (arguments, dot), last)
             }
             first if arguments.is_empty() && last.is_none() => self.operand(first, at, dot),
-            _ => Err(OffsetError::new(at, "this takes no arguments")),
+            _ => Err(OffsetError::new(at, "this value takes no arguments")),
         }
     }
 
@@ -308,7 +308,7 @@ fn field(value: &Value, name: &str, arguments: &[Value]) -> Result<Value, String
             [Value::Text(text)] => object
                 .call(name, text)
                 .ok_or_else(|| format!("{} has no method {name}", object.kind())),
-            _ => Err(format!("{name} takes one text, such as {name} \"team\"")),
+            _ => Err(format!("{name} takes one string, such as {name} \"team\"")),
         },
         Value::Object(object) => match (object.field(name), arguments) {
             (Some(field), []) => Ok(field),
@@ -321,7 +321,7 @@ fn field(value: &Value, name: &str, arguments: &[Value]) -> Result<Value, String
                 "{name} is an entry of a map and takes no arguments"
             )),
             (None, []) => Err(format!(
-                "the map has no entry {name}; use index, which gives an empty value then"
+                "the map has no entry {name}; use index, which returns an empty value for a missing key"
             )),
         },
         other => Err(format!("{} has no field {name}", other.kind())),

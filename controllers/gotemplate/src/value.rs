@@ -107,9 +107,9 @@ impl Value {
     /// Names the kind for messages.
     pub(super) fn kind(&self) -> &'static str {
         match self {
-            Self::Text(_) => "a text",
+            Self::Text(_) => "a string",
             Self::Integer(_) => "a number",
-            Self::Truth(_) => "a truth value",
+            Self::Truth(_) => "a boolean",
             Self::List(_) => "a list",
             Self::Map { .. } => "a map",
             Self::Object(object) => object.kind(),

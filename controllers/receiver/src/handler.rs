@@ -1,4 +1,4 @@
-//! Answers one delivery: limits first, then the signature, and only then the payload.
+//! Handles one webhook delivery: checks the limits, then the signature, and only then parses the payload.
 
 use std::time::Duration;
 
@@ -92,7 +92,7 @@ impl Default for Limits {
     }
 }
 
-/// Answers deliveries.
+/// The HTTP handler for webhook deliveries.
 pub struct Handler<B> {
     backend: B,
     limits: Limits,

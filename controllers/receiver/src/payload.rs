@@ -24,7 +24,7 @@ pub(crate) enum InvalidPayload {
     FormEncoded,
     #[error("the body is not the JSON of a push event; check spec.type of the GitReceiver")]
     Malformed,
-    #[error("the body names no repository URL; check spec.type of the GitReceiver")]
+    #[error("the body contains no repository URL; check spec.type of the GitReceiver")]
     NoRepository,
 }
 

@@ -30,7 +30,7 @@ pub enum RemoteError {
         detail: String,
     },
     /// The server's certificate was not accepted, or TLS failed otherwise.
-    #[error("no trusted TLS connection: {detail}; a private CA goes into the Secret's ca.crt")]
+    #[error("no trusted TLS connection: {detail}; for a private CA, add its certificate to the Secret's ca.crt")]
     Tls {
         /// The TLS error.
         detail: String,
@@ -53,7 +53,7 @@ pub enum RemoteError {
     #[error("the server has no such repository, or hides it from this credential (HTTP 404)")]
     NotFound,
     /// Something answered, but not a Git server that speaks the smart protocol.
-    #[error("the URL does not lead to a Git server: {detail}")]
+    #[error("the URL does not point to a Git server: {detail}")]
     NotAGitServer {
         /// A description of the response.
         detail: String,
@@ -74,7 +74,7 @@ pub enum RemoteError {
         retry_after: Option<Duration>,
     },
     /// The response violates the Git protocol.
-    #[error("the server's answer breaks Git's protocol: {detail}")]
+    #[error("Git protocol error in the server's response: {detail}")]
     Protocol {
         /// A description of the violation.
         detail: String,
@@ -86,7 +86,7 @@ pub enum RemoteError {
         phase: &'static str,
     },
     /// A size limit was exceeded.
-    #[error("the server's answer is larger than the limit: {what}")]
+    #[error("the server's response is larger than the limit: {what}")]
     TooLarge {
         /// What was too large.
         what: &'static str,
@@ -117,7 +117,7 @@ pub enum RemoteError {
     HistoryMissing,
     /// The server rejected our SSH key.
     #[error(
-        "the server does not accept the SSH key {fingerprint} for user {user}: add its public half to the \
+        "the server does not accept the SSH key {fingerprint} for user {user}: add its public key to the \
          repository, with write access"
     )]
     SshKeyRefused {
@@ -276,7 +276,7 @@ pub enum EditRefusal {
         path: RepoPath,
     },
     /// A parent directory of the path is a file.
-    #[error("{path} needs a folder where a file stands")]
+    #[error("{path} needs a directory where a file exists")]
     FileInTheWay {
         /// The path of the edit.
         path: RepoPath,

@@ -71,7 +71,7 @@ pub(crate) fn fetch(
     }
     if !store.has(tip)? {
         return Err(RemoteError::protocol(
-            "the fetched objects lack the commit that was asked for",
+            "the fetched objects do not include the requested commit",
         ));
     }
     store.remember(tip)?;
@@ -254,7 +254,7 @@ impl Negotiate for Wanted {
 
 /// Ends a fetch that would bring a whole history.
 #[derive(Debug, thiserror::Error)]
-#[error("the server does not know the commit that we build on")]
+#[error("the server does not have the base commit")]
 struct UnknownToServer;
 
 fn round(haves: usize) -> Round {

@@ -309,7 +309,7 @@ fn joined(prefix: &str, name: &str) -> String {
 pub(crate) fn content(objects: &Objects, id: &ContentId) -> Result<Content, ReadError> {
     let read = || {
         let id = ObjectId::try_from(id.as_bytes())
-            .map_err(|_| objects.damage("an id has a length that no object has"))?;
+            .map_err(|_| objects.damage("an object id has an invalid length"))?;
         let size = objects.blob_size(&id)?;
         if size > LARGEST_FILE {
             return Ok(Content::TooLarge { size });

@@ -32,7 +32,7 @@ pub enum ReadError {
     #[error(transparent)]
     Syntax(#[from] SyntaxError),
     /// The document is no mapping.
-    #[error("the document is no mapping")]
+    #[error("the document is not a mapping")]
     NoMapping,
     /// Its block cannot be used.
     #[error(transparent)]
@@ -43,13 +43,13 @@ pub enum ReadError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// None of the private keys belongs to a recipient of the document.
-    #[error("no private key at hand opens the document")]
+    #[error("no available private key decrypts the document")]
     NoIdentity,
     /// A private key matches, but the wrapped data key is damaged.
     #[error("the encrypted data key of the document is damaged")]
     KeyDamaged,
     /// A value that must be encrypted is not.
-    #[error("{path} is not encrypted, although the rule of the file says so")]
+    #[error("{path} is not encrypted, although the file's encryption rule requires it")]
     NotEncrypted {
         /// The path of the value.
         path: String,
@@ -61,7 +61,7 @@ pub enum OpenError {
         path: String,
     },
     /// The MAC does not match.
-    #[error("the message authentication code does not fit: the file was changed without sops")]
+    #[error("the message authentication code does not match: the file was changed without sops")]
     MacMismatch,
 }
 

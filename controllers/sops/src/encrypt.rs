@@ -46,13 +46,13 @@ pub enum EncryptError {
     #[error("there is no recipient to encrypt for")]
     NoRecipients,
     /// A number is outside the range that sops supports.
-    #[error("{path} is a number beyond what sops can hold")]
+    #[error("{path} is a number outside the range that sops supports")]
     Number {
         /// The path of the value.
         path: String,
     },
     /// The formatted text failed verification.
-    #[error("no text was found that reads back as the sealed object")]
+    #[error("cannot produce YAML that parses back to the encrypted object")]
     NotExpressible,
 }
 
@@ -62,10 +62,10 @@ impl EncryptError {
         match self {
             Self::Rule(rule) => rule.remedy(),
             Self::Recipient(_) => {
-                "replace the recipient, or give the target a private key that opens the file"
+                "replace the recipient, or give the target a private key that decrypts the file"
             }
             Self::NoRecipients => "give the target a recipient in spec.encryption",
-            Self::Number { .. } => "write the number as text",
+            Self::Number { .. } => "write the number as a string",
             Self::NotExpressible => "write the file once with sops itself",
         }
     }

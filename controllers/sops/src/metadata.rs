@@ -32,7 +32,7 @@ pub enum MetadataError {
     #[error("the document has no sops block")]
     Missing,
     /// A field of the block is missing or has the wrong type.
-    #[error("sops.{field} is missing or has another form than sops writes")]
+    #[error("sops.{field} is missing or is not in the format that sops writes")]
     Field {
         /// The field.
         field: &'static str,
@@ -233,15 +233,15 @@ mod tests {
             ),
             (
                 json!({"age": []}),
-                "sops.age is missing or has another form than sops writes",
+                "sops.age is missing or is not in the format that sops writes",
             ),
             (
                 json!({"mac": null}),
-                "sops.mac is missing or has another form than sops writes",
+                "sops.mac is missing or is not in the format that sops writes",
             ),
             (
                 json!({"lastmodified": "today"}),
-                "sops.lastmodified is missing or has another form than sops writes",
+                "sops.lastmodified is missing or is not in the format that sops writes",
             ),
         ] {
             let error = Metadata::read(&block(extra)).err().unwrap();

@@ -70,7 +70,7 @@ impl Reader<'_> {
                 | EventData::DocumentStart { .. }
                 | EventData::DocumentEnd { .. } => {}
                 _ if root.is_some() => {
-                    return Err(refuse(&event, "a second document stands in the same file"));
+                    return Err(refuse(&event, "the file contains more than one document"));
                 }
                 _ => root = Some(self.node(event)?),
             }
@@ -89,7 +89,7 @@ impl Reader<'_> {
             }),
             Err(_) => Err(SyntaxError {
                 line: 1,
-                problem: "the parser gave up on the text".to_owned(),
+                problem: "the YAML parser failed".to_owned(),
             }),
         }
     }
@@ -98,7 +98,7 @@ impl Reader<'_> {
         self.depth += 1;
         self.nodes += 1;
         if self.nodes > MOST_NODES || self.depth > DEEPEST {
-            return Err(refuse(&event, "the document has too many parts"));
+            return Err(refuse(&event, "the document has too many nodes"));
         }
         let anchor = self.anchor(&event)?;
         let node = match &event.data {
@@ -138,7 +138,7 @@ impl Reader<'_> {
 
     fn referenced(&mut self, event: &Event, anchor: &str) -> Result<Node, SyntaxError> {
         let node = self.named.get(anchor).cloned();
-        let node = node.ok_or_else(|| refuse(event, "an alias names no anchor"))?;
+        let node = node.ok_or_else(|| refuse(event, "an alias refers to an unknown anchor"))?;
         self.nodes += count(&node);
         Ok(node)
     }
@@ -164,7 +164,7 @@ impl Reader<'_> {
             }
             let key = key(&event)?;
             if !seen.insert(key.clone()) {
-                return Err(refuse(&event, "a key stands twice in one mapping"));
+                return Err(refuse(&event, "duplicate key in a mapping"));
             }
             let event = self.next()?;
             entries.push((key, self.node(event)?));
@@ -196,14 +196,14 @@ fn key(event: &Event) -> Result<String, SyntaxError> {
         ..
     } = &event.data
     else {
-        return Err(refuse(event, "a key is no plain text"));
+        return Err(refuse(event, "a key is not a plain string"));
     };
     if *style == ScalarStyle::Plain {
         if value == "<<" {
             return Err(refuse(event, "a merge key makes an edit unsafe"));
         }
         if !matches!(resolve(value), Meaning::Scalar(Scalar::Text(_))) {
-            return Err(refuse(event, "a key without quotes is no text"));
+            return Err(refuse(event, "an unquoted key is not a string"));
         }
     }
     Ok(value.clone())

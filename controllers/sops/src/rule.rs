@@ -23,7 +23,7 @@ const RESERVED_KEYS: [&str; 4] = ["name", "namespace", "labels", "annotations"];
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
     /// More than one rule is stated.
-    #[error("{first} and {second} stand side by side, and sops takes one rule only")]
+    #[error("both {first} and {second} are set, but sops allows only one rule")]
     Several {
         /// The first one.
         first: &'static str,
@@ -31,37 +31,37 @@ pub enum RuleError {
         second: &'static str,
     },
     /// The rule is a regular expression that cannot be read.
-    #[error("{field} is no regular expression that is understood")]
+    #[error("{field} is not a supported regular expression")]
     Regex {
         /// The field that states it.
         field: &'static str,
     },
     /// The rule depends on comments, which no object has.
-    #[error("{field} chooses values by comments, which is not supported")]
+    #[error("{field} selects values by comments, which is not supported")]
     ByComment {
         /// The field that states it.
         field: &'static str,
     },
     /// The rule is not a string.
-    #[error("{field} is no text")]
+    #[error("{field} is not a string")]
     NoText {
         /// The field that states it.
         field: &'static str,
     },
     /// The rule leaves a value in clear that is sensitive.
-    #[error("the rule of the file leaves {path} in clear")]
+    #[error("the file's encryption rule leaves {path} unencrypted")]
     LeavesClear {
         /// The path of the value.
         path: String,
     },
     /// The rule encrypts a field that identifies the object.
-    #[error("the rule of the file encrypts {path}, so nobody can read which object it is")]
+    #[error("the file's encryption rule encrypts {path}, so the object cannot be identified")]
     HidesIdentity {
         /// The path of the value.
         path: String,
     },
     /// The object has a top-level key that a rule cannot tell from a key of its metadata.
-    #[error("the object has the top-level key {key}, which no rule can tell from metadata.{key}")]
+    #[error("the object has the top-level key {key}, which an encryption rule cannot distinguish from metadata.{key}")]
     ReservedKey {
         /// The key.
         key: String,
@@ -79,12 +79,12 @@ impl RuleError {
                 "encrypt the file again with a rule that covers every value and leaves the identity readable, or delete it"
             }
             Self::ReservedKey { .. } | Self::SopsKey => {
-                "take the type out of the sensitive types, or out of the rules that select it"
+                "remove the type from the sensitive types, or from the rules that select it"
             }
             Self::Several { .. }
             | Self::Regex { .. }
             | Self::ByComment { .. }
-            | Self::NoText { .. } => "state one rule that chooses values by their keys",
+            | Self::NoText { .. } => "set one rule that selects values by their keys",
         }
     }
 }
@@ -410,19 +410,19 @@ mod tests {
         for (fields, message) in [
             (
                 json!({"encrypted_regex": "^a$"}),
-                "the rule of the file leaves data.b in clear",
+                "the file's encryption rule leaves data.b unencrypted",
             ),
             (
                 json!({"encrypted_suffix": "_x"}),
-                "the rule of the file leaves data.a in clear",
+                "the file's encryption rule leaves data.a unencrypted",
             ),
             (
                 json!({}),
-                "the rule of the file encrypts apiVersion, so nobody can read which object it is",
+                "the file's encryption rule encrypts apiVersion, so the object cannot be identified",
             ),
             (
                 json!({"encrypted_regex": "."}),
-                "the rule of the file encrypts apiVersion, so nobody can read which object it is",
+                "the file's encryption rule encrypts apiVersion, so the object cannot be identified",
             ),
         ] {
             let rule = Rule::of_file(&map(fields)).unwrap();
@@ -440,17 +440,17 @@ mod tests {
         for (fields, message) in [
             (
                 json!({"encrypted_regex": "a", "encrypted_suffix": "b"}),
-                "encrypted_regex and encrypted_suffix stand side by side, and sops takes one rule only",
+                "both encrypted_regex and encrypted_suffix are set, but sops allows only one rule",
             ),
             (
                 json!({"encrypted_regex": "("}),
-                "encrypted_regex is no regular expression that is understood",
+                "encrypted_regex is not a supported regular expression",
             ),
             (
                 json!({"encrypted_comment_regex": "x"}),
-                "encrypted_comment_regex chooses values by comments, which is not supported",
+                "encrypted_comment_regex selects values by comments, which is not supported",
             ),
-            (json!({"encrypted_regex": 1}), "encrypted_regex is no text"),
+            (json!({"encrypted_regex": 1}), "encrypted_regex is not a string"),
         ] {
             assert_eq!(
                 Rule::stated(&map(fields)).err().unwrap().to_string(),

@@ -55,13 +55,13 @@ pub enum ConfigError {
         source: SyntaxError,
     },
     /// The rules are no list.
-    #[error("{path}: creation_rules is no list")]
+    #[error("{path}: creation_rules is not a list")]
     Rules {
         /// The path of the configuration file.
         path: RepoPath,
     },
     /// A field has another form than sops reads.
-    #[error("{path}: creation rule {rule}: {field} has another form than sops reads")]
+    #[error("{path}: creation rule {rule}: {field} is not in the format that sops expects")]
     Form {
         /// The path of the configuration file.
         path: RepoPath,
@@ -134,7 +134,7 @@ impl ConfigError {
                 "add a rule before it that matches the document and names X25519 recipients in one key group"
             }
             Self::LacksRecipient { .. } => {
-                "add the recipient to the rule, or take it out of the target"
+                "add the recipient to the rule, or remove it from the target"
             }
         }
     }

@@ -32,7 +32,7 @@ pub(crate) fn parse(text: &str, padded: bool) -> Result<Vec<Document>, SyntaxErr
         // Readers disagree whether it is part of a key, a separator or nothing.
         return Err(SyntaxError {
             line: line_of(text, offset),
-            problem: "a byte order mark stands elsewhere than at the start".to_owned(),
+            problem: "a byte order mark appears after the start of the file".to_owned(),
         });
     }
     let mut builder = Builder {
@@ -136,7 +136,7 @@ impl<E: Events> Builder<'_, E> {
             return Err(self.error(offset, &problem));
         }
         if self.size.nodes > MAX_NODES {
-            return Err(self.error(offset, "it holds too many values, aliases written out"));
+            return Err(self.error(offset, "it contains too many values once aliases are expanded"));
         }
         Ok(())
     }
@@ -265,7 +265,7 @@ impl<E: Events> Builder<'_, E> {
         {
             return Err(self.error(
                 self.text.len(),
-                "it ends in a block of text with a carriage return and no line break",
+                "it ends in a block scalar with a carriage return and no line break",
             ));
         }
         if line_end(self.text, start) < body.len() && text.ends_with('\n') {

@@ -17,7 +17,7 @@ use super::tree::{Entry, Kind, Node};
 
 /// A value that cannot be edited without disturbing its surroundings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the change has no place in the text")]
+#[error("the change cannot be located in the file")]
 pub(crate) struct Uneditable;
 
 /// Collects the replacements of one document.

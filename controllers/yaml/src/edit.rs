@@ -29,7 +29,7 @@ pub enum EditError {
         problem: String,
     },
     /// No edit gives the desired value while leaving everything else unchanged.
-    #[error("no edit of the text reads back as the wanted object")]
+    #[error("no edit of the file parses back to the desired object")]
     NotExpressible,
 }
 

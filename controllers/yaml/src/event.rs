@@ -160,9 +160,9 @@ impl<'a> LibyamlEvents<'a> {
         match ends.find(|(_, word)| word.contains('!') && word.ends_with(',')) {
             Some((end, _)) => self.error(
                 self.reached + end,
-                "a value inside braces or brackets begins with '!' and stands outside quotes",
+                "an unquoted value inside braces or brackets begins with '!'",
             ),
-            None => self.error(self.reached, "the parser gave up on it"),
+            None => self.error(self.reached, "the YAML parser failed"),
         }
     }
 
@@ -193,7 +193,7 @@ impl<'a> LibyamlEvents<'a> {
                 style: ScalarStyle::DoubleQuoted,
                 ..
             } if has_slash_escape(self.text.get(range.clone()).unwrap_or_default()) => {
-                Err(self.error(range.start, "the escape \\/ is not understood"))
+                Err(self.error(range.start, "the escape \\/ is not supported"))
             }
             EventData::Scalar {
                 style: ScalarStyle::Plain,
@@ -201,7 +201,7 @@ impl<'a> LibyamlEvents<'a> {
                 ..
             } if self.open > 0 && value.contains('?') => Err(self.error(
                 range.start,
-                "a question mark inside braces or brackets stands outside quotes",
+                "an unquoted question mark appears inside braces or brackets",
             )),
             _ => Ok(()),
         }

@@ -59,7 +59,7 @@ pub struct Problem {
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProblemKind {
-    #[error("the key {key:?} stands twice in one mapping, first in line {first}")]
+    #[error("duplicate key {key:?} in a mapping, first in line {first}")]
     DuplicateKey { key: String, first: u32 },
     #[error("a key is null")]
     NullKey,
@@ -71,11 +71,11 @@ pub enum ProblemKind {
     ExplicitKey,
     #[error("an alias has no anchor before it")]
     UnknownAlias,
-    #[error("a tag is not one of YAML's own")]
+    #[error("a tag is not a standard YAML tag")]
     UnknownTag,
     #[error("a value is binary")]
     Binary,
-    #[error("a value does not fit its tag")]
+    #[error("a value does not match its tag")]
     WrongTag,
     #[error("a number cannot be written as JSON")]
     NotJson,

@@ -16,7 +16,7 @@ pub use schema::schema_of;
 use crate::resource::{ApiGroup, Definition, Scope, Verb};
 use schema::{for_version_2, list_meta_schema};
 
-/// A static JSON document with the tag by which clients ask whether it changed.
+/// A static JSON document with its entity tag.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Document {
     /// The JSON text.
@@ -308,9 +308,9 @@ fn list_operation(
     let of_list = [
         ("labelSelector", "string", "Restricts the list by labels."),
         ("fieldSelector", "string", "Restricts the list by fields."),
-        ("limit", "integer", "The most objects on one page."),
-        ("continue", "string", "The token from the previous page."),
-        ("resourceVersion", "string", "How new the list must be."),
+        ("limit", "integer", "The maximum number of objects per page."),
+        ("continue", "string", "The continue token from the previous page."),
+        ("resourceVersion", "string", "Constrains the resource version that the list is served from."),
         (
             "resourceVersionMatch",
             "string",
@@ -325,7 +325,7 @@ fn list_operation(
             "boolean",
             "Begins a watch with the existing objects.",
         ),
-        ("timeoutSeconds", "integer", "When the watch ends."),
+        ("timeoutSeconds", "integer", "The timeout of the watch, in seconds."),
     ];
     let of_watch = of_watch.iter().filter(|_| definition.serves(Verb::Watch));
     let parameters: Vec<Value> = of_list
@@ -356,7 +356,7 @@ fn write_operation(
         ("dryRun", "Accepted; nothing is stored in any case."),
         (
             "fieldValidation",
-            "What unknown and duplicate fields lead to: Strict, Warn or Ignore.",
+            "How unknown and duplicate fields are handled: Strict, Warn or Ignore.",
         ),
     ]
     .map(|(name, text)| dialect.parameter(name, "query", "string", text))

@@ -30,7 +30,7 @@ pub(super) fn list_meta_schema() -> Value {
     schema_of::<ListMeta>()
 }
 
-/// Removes what says nothing to a reader of the schema.
+/// Removes keywords that are of no use to a reader of the schema.
 fn tidy(schema: &mut Value) {
     visit(schema, &mut |schema| {
         schema.remove("title");

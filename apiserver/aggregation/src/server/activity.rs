@@ -1,4 +1,4 @@
-//! Whether a connection is in use.
+//! Tracks the requests of a connection, for the idle timeout.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -14,7 +14,7 @@ pub(super) struct Activity {
     total: AtomicUsize,
 }
 
-/// A request under way; dropping it ends the request, also when its client went away.
+/// Guard of an in-flight request. Dropping it ends the request, also if the client disconnected.
 #[derive(Debug)]
 pub(super) struct UnderWay(Arc<Activity>);
 

@@ -52,7 +52,7 @@ pub(super) fn headers_only(mut response: Response<Body>) -> Response<Body> {
     response.map(|_| Full::new(Bytes::new()).boxed_unsync())
 }
 
-/// Sends the events of a watch, which keeps its place until the body is dropped.
+/// Streams the events of a watch, which keeps its permit until the body is dropped.
 pub(super) fn stream(watch: Watch, place: OwnedSemaphorePermit) -> Response<Body> {
     let frames = watch.into_lines().map(move |line| {
         let _held = &place;

@@ -1,4 +1,4 @@
-//! Accepts connections, shakes hands, serves each in its own task, and drains them at the end.
+//! Accepts connections, performs the TLS handshake, serves each in its own task, and drains them at shutdown.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -97,7 +97,7 @@ async fn handshake(
             None
         }
         Err(_) => {
-            tracing::debug!("a TLS handshake took too long");
+            tracing::debug!("TLS handshake timed out");
             None
         }
     }
@@ -188,7 +188,7 @@ async fn drain(mut connections: JoinSet<()>, within: Duration) {
         }
     };
     if tokio::time::timeout(within, ended).await.is_err() {
-        tracing::warn!("connections to the extension API did not end in time and are cut");
+        tracing::warn!("timed out draining connections to the extension API; closing them");
     }
     connections.shutdown().await;
 }

@@ -1,4 +1,4 @@
-//! One request: who asks, whether they may, what the answer is.
+//! Authenticates, authorizes and answers one request.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -123,7 +123,7 @@ impl ApiServer {
         answer.await.map(body::whole)
     }
 
-    /// Finds out who asks, and takes everything about identity out of the headers.
+    /// Authenticates the caller and removes the identity headers.
     async fn identify(
         &self,
         chain: &[CertificateDer<'static>],
@@ -150,7 +150,7 @@ impl ApiServer {
                         "token review failed"
                     );
                     Err(Status::internal(
-                        "the token cannot be reviewed at the moment, try again",
+                        "token review failed, try again",
                     ))
                 }
             },
@@ -179,8 +179,8 @@ impl ApiServer {
         }
     }
 
-    /// Takes a place among the requests in flight. Static documents and administrators always get
-    /// through: the cluster's own health checks are among them.
+    /// Acquires a permit for an in-flight request. Static documents and administrators are exempt, because the
+    /// cluster's own health checks are among them.
     fn place(
         &self,
         user: &UserInfo,
@@ -202,7 +202,7 @@ impl ApiServer {
             None => self.access.review(user, attributes).await.map_err(|error| {
                 tracing::warn!(error = &error as &dyn std::error::Error, "access review failed");
                 Status::internal(
-                    "whether you may do this cannot be asked of the cluster at the moment, try again",
+                    "access review failed, try again",
                 )
             })?,
         };
@@ -241,7 +241,7 @@ impl ApiServer {
         let reasons: Vec<String> = errors.iter().map(ToString::to_string).collect();
         tracing::warn!(
             ?reasons,
-            "refused a caller of the extension API; logged at most once a minute"
+            "rejected the credentials of an extension API request; logged at most once a minute"
         );
     }
 }

@@ -1,7 +1,6 @@
-//! The shell: connections in, requests through the decisions, responses out.
+//! The HTTPS server.
 //!
-//! [`handler`] takes one request through who asks, whether they may, and what the answer is;
-//! [`connection`] accepts, shakes hands and drains.
+//! [`handler`] authenticates, authorizes and answers one request; [`connection`] accepts and drains connections.
 
 mod activity;
 mod body;
@@ -23,47 +22,47 @@ use crate::resource::ApiGroup;
 use crate::tls::{ServingCertificate, server_config};
 use crate::trust::TrustReader;
 
-/// What a server is made of.
+/// The configuration and dependencies of a server.
 pub struct Parts {
-    /// What is served.
+    /// The API group to serve.
     pub group: ApiGroup,
-    /// What `/version` says.
+    /// The content of `/version`.
     pub version: VersionInfo,
-    /// The serving certificate; whoever makes it installs it.
+    /// The serving certificate, which its issuer installs.
     pub certificate: Arc<ServingCertificate>,
-    /// Whom to believe.
+    /// The trusted CAs and identity headers.
     pub trust: TrustReader,
-    /// Who is asked whether a caller may.
+    /// The authorizer.
     pub access: Arc<dyn AccessReview>,
-    /// Who is asked whose token it is.
+    /// The authenticator for bearer tokens.
     pub tokens: Arc<dyn TokenReview>,
-    /// Cancelled when the process starts to leave: readiness fails, and everything is still served.
+    /// Cancelled when shutdown begins: readiness fails, but requests are still served.
     pub leaving: CancellationToken,
-    /// The bounds.
+    /// The concurrency limits and timeouts.
     pub limits: Limits,
 }
 
-/// The bounds of a server.
+/// The concurrency limits and timeouts of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Whether callers may come past the front proxy, with their own certificate or token.
+    /// Whether callers may bypass the front proxy with their own certificate or token.
     pub direct_access: bool,
-    /// Reads answered at the same time; more are refused and told to come back.
+    /// The maximum number of concurrent reads; further ones get HTTP 429.
     pub requests: usize,
-    /// Watches that are open at the same time; more are refused and told to come back.
+    /// The maximum number of open watches; further ones get HTTP 429.
     pub watches: usize,
     /// Connections at the same time; more wait to be accepted.
     pub connections: usize,
-    /// The time for one answer.
+    /// The timeout of one request.
     pub answer: Duration,
-    /// The time for a TLS handshake.
+    /// The timeout of a TLS handshake.
     pub handshake: Duration,
-    /// The time that living connections get to end after the server stopped accepting.
+    /// The time that open connections get to finish after the server stops accepting.
     pub drain: Duration,
 }
 
 impl Limits {
-    /// The bounds that fit a real cluster.
+    /// The default limits for production.
     pub const STANDARD: Self = Self {
         direct_access: true,
         requests: 200,
@@ -100,7 +99,7 @@ pub struct ApiServer {
 }
 
 impl ApiServer {
-    /// Puts a server together. All static documents are rendered here, once.
+    /// Creates a server and renders its static documents.
     pub fn new(parts: Parts) -> Self {
         Self {
             documents: Documents::new(&parts.group, &parts.version),
@@ -117,9 +116,8 @@ impl ApiServer {
         }
     }
 
-    /// Returns what readiness means: what is needed to serve discovery to the cluster, and nothing
-    /// that depends on the world outside, because a server without readiness holds up the whole
-    /// cluster.
+    /// Returns the readiness checks. They cover only what serving discovery needs and no external dependency, because
+    /// an unready aggregated API affects the whole cluster.
     pub fn readiness(&self) -> Vec<Check> {
         let trusted = self.trust.now().loaded_once;
         vec![
@@ -131,7 +129,7 @@ impl ApiServer {
             Check::new(
                 "auth-config-loaded-once",
                 trusted,
-                "the trust configuration was never read",
+                "the authentication ConfigMap has not been read yet",
             ),
             Check::new("discovery", true, ""),
             Check::new(
@@ -142,12 +140,12 @@ impl ApiServer {
         ]
     }
 
-    /// Tells whether all of [`Self::readiness`] holds.
+    /// Returns whether all checks of [`Self::readiness`] pass.
     pub fn is_ready(&self) -> bool {
         self.readiness().iter().all(|check| check.failure.is_none())
     }
 
-    /// Serves until `stop` is cancelled, then lets living connections end within the drain time.
+    /// Serves until `stop` is cancelled, then drains open connections within the drain timeout.
     pub async fn serve(
         self: Arc<Self>,
         listener: TcpListener,

@@ -1,5 +1,5 @@
-//! Whom the server believes: certificate authorities and header names, read from the cluster's
-//! authentication `ConfigMap` and replaced whenever it changes.
+//! The trusted CAs and identity headers, read from the cluster's authentication `ConfigMap` and replaced whenever it
+//! changes.
 
 pub mod watch;
 
@@ -10,7 +10,7 @@ use http::HeaderName;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, TrustAnchor, UnixTime};
 
-/// What the `ConfigMap` says.
+/// The parsed authentication `ConfigMap`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrustConfig {
     /// Authorities of client certificates that name a user directly; often there are none.
@@ -19,7 +19,7 @@ pub struct TrustConfig {
     pub front_proxy: Option<FrontProxyTrust>,
 }
 
-/// How the front proxy proves itself, and where it writes whom it speaks for.
+/// The CAs that authenticate the front proxy, and the headers in which it passes the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrontProxyTrust {
     /// Authorities of the proxy's client certificate. Several while they are being replaced.
@@ -32,12 +32,12 @@ pub struct FrontProxyTrust {
     pub uid_headers: Vec<HeaderName>,
     /// Headers with groups; all values count.
     pub group_headers: Vec<HeaderName>,
-    /// Prefixes, in lower case, of headers with further facts.
+    /// Lowercase prefixes of the headers with extra attributes.
     pub extra_prefixes: Vec<String>,
 }
 
 impl FrontProxyTrust {
-    /// Tells whether a header speaks about identity.
+    /// Returns whether a header carries identity.
     pub fn is_identity_header(&self, name: &HeaderName) -> bool {
         [
             &self.username_headers,
@@ -73,7 +73,7 @@ impl Authorities {
         Ok(())
     }
 
-    /// Tells whether there is none.
+    /// Returns whether there is no CA.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -94,7 +94,7 @@ impl Authorities {
     }
 }
 
-/// The `ConfigMap` holds something that cannot be used.
+/// Invalid content in the authentication `ConfigMap`.
 #[derive(Debug, thiserror::Error)]
 pub enum TrustError {
     /// A bundle is not PEM.
@@ -102,21 +102,21 @@ pub enum TrustError {
     Pem {
         /// The key.
         key: &'static str,
-        /// What the parser says.
+        /// The parse error.
         #[source]
         source: rustls_pki_types::pem::Error,
     },
     /// A bundle holds something that is no usable certificate.
-    #[error("key {key} of the authentication ConfigMap holds an unusable certificate")]
+    #[error("key {key} of the authentication ConfigMap contains an invalid certificate")]
     Certificate {
         /// The key.
         key: &'static str,
-        /// What the parser says.
+        /// The parse error.
         #[source]
         source: webpki::Error,
     },
     /// A bundle is present and empty.
-    #[error("key {key} of the authentication ConfigMap holds no certificate")]
+    #[error("key {key} of the authentication ConfigMap contains no certificate")]
     NoCertificate {
         /// The key.
         key: &'static str,
@@ -126,12 +126,12 @@ pub enum TrustError {
     List {
         /// The key.
         key: &'static str,
-        /// What the parser says.
+        /// The parse error.
         #[source]
         source: serde_json::Error,
     },
     /// A list names something that cannot be a header.
-    #[error("key {key} of the authentication ConfigMap names {name:?}, which is no header name")]
+    #[error("key {key} of the authentication ConfigMap contains the invalid header name {name:?}")]
     HeaderName {
         /// The key.
         key: &'static str,
@@ -139,7 +139,7 @@ pub enum TrustError {
         name: String,
     },
     /// There is a front proxy authority and no header to read the user from.
-    #[error("the authentication ConfigMap has a front proxy authority and names no user header")]
+    #[error("the authentication ConfigMap has a front proxy CA but no username header")]
     NoUserHeader,
 }
 
@@ -196,7 +196,7 @@ fn front_proxy(
     })
 }
 
-/// What is believed at the moment.
+/// The current trust state.
 #[derive(Debug, Clone, Default)]
 pub struct Trust {
     /// The configuration; `None` before it was read and after it was deleted.
@@ -205,7 +205,7 @@ pub struct Trust {
     pub loaded_once: bool,
 }
 
-/// Publishes what is believed.
+/// Publishes the trust configuration.
 #[derive(Debug)]
 pub struct TrustPublisher(tokio::sync::watch::Sender<Trust>);
 
@@ -216,7 +216,7 @@ impl Default for TrustPublisher {
 }
 
 impl TrustPublisher {
-    /// Returns a publisher that believes nobody yet.
+    /// Creates a publisher that trusts nobody yet.
     pub fn new() -> Self {
         Self(tokio::sync::watch::Sender::new(Trust::default()))
     }
@@ -226,7 +226,7 @@ impl TrustPublisher {
         TrustReader(self.0.subscribe())
     }
 
-    /// Believes a new configuration.
+    /// Replaces the configuration.
     pub fn set(&self, config: TrustConfig) {
         self.0.send_replace(Trust {
             config: Some(Arc::new(config)),
@@ -234,18 +234,18 @@ impl TrustPublisher {
         });
     }
 
-    /// Believes nobody any more.
+    /// Clears the configuration, so that nobody is trusted.
     pub fn revoke(&self) {
         self.0.send_modify(|trust| trust.config = None);
     }
 }
 
-/// Reads what is believed.
+/// Reads the published trust configuration.
 #[derive(Debug, Clone)]
 pub struct TrustReader(tokio::sync::watch::Receiver<Trust>);
 
 impl TrustReader {
-    /// Returns what is believed now.
+    /// Returns the current trust state.
     pub fn now(&self) -> Trust {
         self.0.borrow().clone()
     }

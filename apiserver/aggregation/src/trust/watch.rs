@@ -1,4 +1,4 @@
-//! Follows the authentication `ConfigMap` and publishes what it says.
+//! Watches the authentication `ConfigMap` and publishes its content.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +16,7 @@ pub const NAMESPACE: &str = "kube-system";
 /// The name of the `ConfigMap`.
 pub const NAME: &str = "extension-apiserver-authentication";
 
-/// The pause after a failure. Short, because the server cannot believe anybody before it succeeds.
+/// The retry delay. It is short because nobody can be authenticated before the first successful read.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// What was seen of the `ConfigMap`.
@@ -26,10 +26,9 @@ enum Observed {
     Absent,
 }
 
-/// Watches the one `ConfigMap` by name until cancelled, and publishes each readable content.
+/// Watches the `ConfigMap` until cancelled and publishes each valid version.
 ///
-/// Content that cannot be read leaves the last good value in place; the deletion of the object
-/// revokes it. A failure of the watch itself changes nothing: what was last read still holds.
+/// Invalid content and watch errors keep the last good value. Deleting the `ConfigMap` revokes it.
 pub async fn watch_config_map(
     client: kube::Client,
     publisher: &TrustPublisher,
@@ -75,7 +74,7 @@ async fn follow(api: &Api<ConfigMap>, publisher: &TrustPublisher) -> Result<(), 
 fn publish(publisher: &TrustPublisher, observed: &Observed) {
     match observed {
         Observed::Absent => {
-            tracing::warn!("ConfigMap {NAMESPACE}/{NAME} is absent, trusting no front proxy");
+            tracing::warn!("ConfigMap {NAMESPACE}/{NAME} not found; no front proxy is trusted");
             publisher.revoke();
         }
         Observed::Present(data) => match TrustConfig::parse(data) {

@@ -27,7 +27,7 @@ const BLOCK_MILLIS: u64 = 1000;
 const APPEND_TIMEOUT: Duration = Duration::from_millis(1500);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How Redis is reached.
+/// Redis connection settings.
 #[derive(Debug, Clone)]
 pub struct RedisSettings {
     /// `HOST:PORT`.

@@ -44,14 +44,14 @@ pub enum CredentialError {
     UsernameWithoutPassword,
     /// The Secret has none of the keys that are read.
     #[error(
-        "the Secret holds no Git credential: it needs password (and username), bearerToken, or an SSH \
-         key as ssh-privatekey, identity or sshPrivateKey; it {0}"
+        "the Secret contains no Git credential: it needs password (and username), bearerToken, or an SSH key as \
+         ssh-privatekey, identity or sshPrivateKey; it {0}"
     )]
     NoKnownKey(KeysFound),
     /// The value is no private key, or in a form that is not read.
     #[error(
-        "the Secret's {key} holds no private SSH key that can be read: it needs the file that ssh-keygen \
-         writes (OpenSSH or PEM), not the .pub file"
+        "the Secret's {key} contains no readable private SSH key: it needs the file that ssh-keygen writes \
+         (OpenSSH or PEM), not the .pub file"
     )]
     UnreadableSshKey {
         /// The key of the Secret.
@@ -59,8 +59,8 @@ pub enum CredentialError {
     },
     /// A key that cannot be used without a device, or that is not safe.
     #[error(
-        "the Secret's {key} holds a key of type {kind}, which cannot be used: make one with \
-         ssh-keygen -t ed25519"
+        "the Secret's {key} contains a key of type {kind}, which is not supported: generate one with ssh-keygen \
+         -t ed25519"
     )]
     UnusableSshKey {
         /// The key of the Secret.
@@ -70,7 +70,7 @@ pub enum CredentialError {
     },
     /// An encrypted key without its passphrase.
     #[error(
-        "the Secret's {key} holds an encrypted SSH key and no passphrase: add ssh-password (or password)"
+        "the Secret's {key} contains an encrypted SSH key and no passphrase: add ssh-password (or password)"
     )]
     PassphraseMissing {
         /// The key of the Secret.
@@ -78,7 +78,7 @@ pub enum CredentialError {
     },
     /// The key is made to take very long to decrypt.
     #[error(
-        "the SSH key in {key} takes too many rounds to be decrypted: write it anew with ssh-keygen -p -a 100"
+        "the SSH key in {key} takes too many rounds to decrypt: re-encrypt it with ssh-keygen -p -a 100"
     )]
     SlowSshKey {
         /// The key of the Secret.
@@ -86,8 +86,8 @@ pub enum CredentialError {
     },
     /// An encrypted key that does not open.
     #[error(
-        "the Secret's passphrase does not open the SSH key in {key}: correct ssh-password (or password), \
-         or rewrite the key with ssh-keygen -p"
+        "the Secret's passphrase does not decrypt the SSH key in {key}: correct ssh-password (or password), or \
+         rewrite the key with ssh-keygen -p"
     )]
     PassphraseWrong {
         /// The key of the Secret.
@@ -95,7 +95,8 @@ pub enum CredentialError {
     },
     /// A client certificate, which is not supported.
     #[error(
-        "the Secret holds a client certificate in {key}, which is not supported: remove the pair"
+        "the Secret contains a client certificate in {key}, which is not supported: remove the certificate and \
+         its key"
     )]
     ClientCertificate {
         /// The key of the Secret.
@@ -103,7 +104,7 @@ pub enum CredentialError {
     },
     /// The private key of a GitHub App, which is not supported.
     #[error(
-        "the Secret holds a GitHub App credential in {key}, which is not supported: use a token"
+        "the Secret contains a GitHub App credential in {key}, which is not supported: use a token"
     )]
     GitHubApp {
         /// The key of the Secret.
@@ -116,16 +117,16 @@ pub enum CredentialError {
         key: &'static str,
     },
     /// The value cannot be sent in a header.
-    #[error("the Secret's {key} holds a control character or a space, which no token has")]
+    #[error("the Secret's {key} contains a control character or a space, which is not valid in a token")]
     NotAHeader {
         /// The key of the Secret.
         key: &'static str,
     },
     /// A user's name with a colon, which would be read as the start of the password.
-    #[error("the Secret's username holds a colon, which HTTP basic authentication cannot carry")]
+    #[error("the Secret's username contains a colon, which HTTP basic authentication does not allow")]
     ColonInUsername,
     /// The value holds no certificate.
-    #[error("the Secret's {key} holds no readable PEM certificate")]
+    #[error("the Secret's {key} contains no readable PEM certificate")]
     BadCertificate {
         /// The key of the Secret.
         key: &'static str,
@@ -144,8 +145,8 @@ pub enum CredentialError {
     NoSshKey,
     /// An SSH key does not open an HTTP session, and its passphrase must not be sent as a password.
     #[error(
-        "the Secret holds an SSH key, which an http or https URL cannot use: write the repository's SSH \
-         URL, or name a Secret with a password or bearerToken"
+        "the Secret contains an SSH key, which an http or https URL cannot use: use the repository's SSH URL, or \
+         name a Secret with a password or bearerToken"
     )]
     SshKeyForHttp,
 }

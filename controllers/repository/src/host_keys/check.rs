@@ -26,13 +26,13 @@ pub(crate) struct Preference {
 pub enum HostKeyError {
     /// No host keys are configured.
     #[error(
-        "the host key of {host} cannot be checked: no known_hosts is given; put its line into the \
-         Secret's known_hosts or name a ConfigMap in spec.knownHostsRef"
+        "the host key of {host} cannot be checked: no known_hosts is given; add the host's entry to the Secret's \
+         known_hosts or name a ConfigMap in spec.knownHostsRef"
     )]
     NothingKnown { host: String },
     /// No line matches the host and its key type.
     #[error(
-        "the host key of {host} is not known: it shows {shown}, and known_hosts of {origin} {instead}; \
+        "the host key of {host} is not known: the host presents {shown}, and known_hosts of {origin} {instead}; \
          compare the fingerprint with the one that the host publishes, then add its line"
     )]
     Unknown {
@@ -47,9 +47,9 @@ pub enum HostKeyError {
     },
     /// A different key of this type is known for the host.
     #[error(
-        "the host key of {host} is not the known one: it shows {shown}, which is not the key in line \
-         {line} of known_hosts of {origin}; somebody may stand in between, or the host changed its key: \
-         then replace the line"
+        "the host key of {host} does not match: the host presents {shown}, which is not the key in line {line} of \
+         known_hosts of {origin}; possible man-in-the-middle attack; if the host changed its key, replace the \
+         line"
     )]
     Changed {
         host: String,
@@ -216,18 +216,18 @@ impl KnownHosts {
 
     fn known_instead(&self, host: &HostAddress, lines: &[&Line]) -> String {
         let mut text = if let Some(line) = lines.first() {
-            format!("knows only its {} key", line.key.algorithm().as_str())
+            format!("has only its {} key", line.key.algorithm().as_str())
         } else if self
             .about(&[host.host().to_owned()], Role::Host)
             .next()
             .is_some()
         {
             let (host, name) = (host.host(), host.name());
-            format!("knows {host} only without the port, where this one is {name}")
+            format!("lists {host} only without the port, but the entry must be for {name}")
         } else if self.about(&host.names(), Role::Authority).next().is_some() {
-            "wants a certificate of a known authority".to_owned()
+            "requires a certificate from a known authority".to_owned()
         } else {
-            "does not name it".to_owned()
+            "has no entry for it".to_owned()
         };
         if let Some(line) = self.skipped.first() {
             text.push_str(&format!(" (line {line} cannot be read)"));
@@ -251,7 +251,7 @@ fn check_certificate(
         .validate_at(certificate.valid_after(), [&authority])
         .map_err(|_| "its signature is wrong".to_owned())?;
     if certificate.cert_type() != CertType::Host {
-        return Err("it is a certificate for users".to_owned());
+        return Err("it is a user certificate".to_owned());
     }
     let principals = certificate.valid_principals();
     if !principals

@@ -221,7 +221,7 @@ fn a_certificate_is_good_for_its_host_its_time_and_its_authority() {
         (
             authority,
             certificate(user, name, now),
-            "it is a certificate for users",
+            "it is a user certificate",
         ),
         (
             authority,
@@ -318,7 +318,7 @@ fn a_host_is_asked_for_a_kind_of_key_that_is_known() {
     let judged = known.check(&at("git@git.example.com:r"), &PresentedKey::Key(&key), NOW);
     let message = judged.unwrap_err().to_string();
     assert!(
-        message.contains("knows only its ecdsa-sha2-nistp256 key"),
+        message.contains("has only its ecdsa-sha2-nistp256 key"),
         "{message}"
     );
 }

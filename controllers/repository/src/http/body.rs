@@ -37,7 +37,7 @@ impl AnswerReader {
 
     /// Reads the next chunk; an empty one means the end.
     fn advance(&mut self) -> io::Result<()> {
-        const PHASE: &str = "the rest of the answer";
+        const PHASE: &str = "the rest of the response";
         let response = &mut self.response;
         let chunk = async { response.chunk().await.map_err(|e| from_reqwest(&e, PHASE)) };
         let arrived = self

@@ -29,7 +29,7 @@ use crate::text;
 
 /// How we name ourselves. Some hosts serve the Git protocol only to programs called `git/...`.
 const AGENT: &str = concat!("git/gitops-reverser-", env!("CARGO_PKG_VERSION"));
-/// The longest wait that a server may ask for (D35).
+/// The longest `Retry-After` delay that is honoured.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(3600);
 /// So many bytes of what a failed answer says to people are read.
 const LONGEST_WORDS: usize = 1024;
@@ -76,7 +76,7 @@ impl HttpRemote {
             .ok()
             .filter(|url| matches!(url.scheme(), "https" | "http") && url.has_host())
             .ok_or(RemoteError::Unsupported {
-                what: "the URL is not one for HTTP",
+                what: "the URL is not an HTTP URL",
             })?;
         let credential = endpoint
             .credential
@@ -141,7 +141,7 @@ impl Session for Exchange {
                 let location = response.headers().get(LOCATION);
                 let location = location
                     .and_then(|value| value.to_str().ok())
-                    .ok_or_else(|| rule("it names no target"))?;
+                    .ok_or_else(|| rule("it has no Location header"))?;
                 self.base = self.base.redirected(&below, location).map_err(rule)?;
                 continue;
             }
@@ -215,10 +215,10 @@ impl Exchange {
         let sending = async {
             request.send().await.map_err(|error| {
                 connect_failed = error.is_connect() || error.is_builder();
-                from_reqwest(&error, "the answer")
+                from_reqwest(&error, "the response")
             })
         };
-        let answer = self.waiter.wait("the answer", sending);
+        let answer = self.waiter.wait("the response", sending);
         answer.map_err(|error| CallError {
             sent: if connect_failed {
                 Sent::Nothing
@@ -289,7 +289,7 @@ impl Exchange {
         }
         let got = got.map_or(&b"nothing"[..], HeaderValue::as_bytes);
         Err(RemoteError::NotAGitServer {
-            detail: format!("it answers with {}", text::shown(got)),
+            detail: format!("it responds with {}", text::shown(got)),
         })
     }
 }
@@ -339,7 +339,7 @@ fn authorization(credential: &Credential) -> Result<Option<HeaderValue>, RemoteE
         }
     };
     let mut value = HeaderValue::from_str(&text).map_err(|_| RemoteError::Unsupported {
-        what: "the token holds characters that no header can carry",
+        what: "the token contains characters that are not valid in an HTTP header",
     })?;
     value.set_sensitive(true);
     Ok(Some(value))

@@ -55,7 +55,7 @@ impl Request {
         }
         self.answer
             .as_mut()
-            .ok_or_else(|| io::Error::other("the answer is gone"))
+            .ok_or_else(|| io::Error::other("the response is no longer available"))
     }
 }
 

@@ -42,7 +42,7 @@ impl Base {
             .map_err(|_| "its target is not a URL")?;
         match (self.0.scheme(), target.scheme()) {
             (_, "https") | ("http", "http") => {}
-            ("https", "http") => return Err("it leads from https to http"),
+            ("https", "http") => return Err("it downgrades from https to http"),
             _ => return Err("its target is neither https nor http"),
         }
         let base = target
@@ -98,7 +98,7 @@ mod tests {
             (
                 from,
                 format!("http://git.example/x/app.git/{BELOW}"),
-                Err("it leads from https to http"),
+                Err("it downgrades from https to http"),
             ),
             (
                 from,

@@ -52,7 +52,7 @@ pub(super) fn compare(
     if let Some(existing) = advertisement.name_conflict(&request.branch) {
         return Err(Box::new(PushOutcome::Refused {
             text: format!(
-                "branch {} cannot exist beside branch {existing}: Git keeps one name per folder",
+                "branch {} conflicts with branch {existing}: a ref name cannot also be a directory of refs",
                 request.branch
             ),
         }));
@@ -60,12 +60,12 @@ pub(super) fn compare(
     // An empty repository may be announced without capabilities and without its hash.
     if !advertisement.is_empty() && advertisement.object_format != format_of(&request.new) {
         return Err(unsupported(
-            "the repository uses another hash than the store",
+            "the repository uses a different hash algorithm than the local store",
         ));
     }
     if !capabilities.has("report-status") && !capabilities.has("report-status-v2") {
         return Err(unsupported(
-            "the server does not report what became of a push",
+            "the server does not support report-status, so the result of a push would be unknown",
         ));
     }
     Ok(())

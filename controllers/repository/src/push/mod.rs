@@ -95,7 +95,7 @@ impl<C: Session> PushSession<C> {
                 capabilities,
             }),
             Greeting::Capabilities(_) => Err(RemoteError::Unsupported {
-                what: "the server answers a push with protocol 2, which has no push",
+                what: "the server responded to a push with protocol version 2, which does not support push",
             }),
         }
     }
@@ -136,7 +136,7 @@ impl<C: Session> ReadySession<'_, C> {
                 error: error.into(),
                 sent: Sent::Nothing,
             })?;
-        let limit = (LONGEST_ANSWER, "the answer to a push");
+        let limit = (LONGEST_ANSWER, "the response to a push");
         let mut answer = self.session.call(body, limit)?;
         let (report, error) = report::read_report(&mut answer, side_band);
         let cause = error.map(|error| {

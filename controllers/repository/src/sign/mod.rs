@@ -48,22 +48,22 @@ pub enum SigningKeyError {
     )]
     NeedsPassphrase,
     /// The passphrase is wrong, or the key is damaged.
-    #[error("the passphrase does not open it")]
+    #[error("the passphrase does not decrypt it")]
     WrongPassphrase,
     /// The key derivation exceeds the cost limits.
-    #[error("it takes too many rounds to be decrypted; write it anew with ssh-keygen -p -a 100")]
+    #[error("it takes too many rounds to decrypt; re-encrypt it with ssh-keygen -p -a 100")]
     TooSlow,
     /// The encryption scheme is not supported.
-    #[error("it is encrypted in an old way that is not supported; rewrite it with ssh-keygen -p")]
+    #[error("it uses a legacy encryption that is not supported; rewrite it with ssh-keygen -p")]
     OldEncryption,
     /// The key type is not supported.
-    #[error("keys of the kind {kind} are not supported; give an ed25519, ECDSA or RSA key")]
+    #[error("keys of type {kind} are not supported; use an ed25519, ECDSA or RSA key")]
     Unsupported {
         /// The key type.
         kind: String,
     },
     /// The test signature does not verify.
-    #[error("what it signs cannot be verified with its own public half; make a new key")]
+    #[error("its signatures cannot be verified with its own public key; generate a new key")]
     DoesNotVerify,
 }
 
@@ -81,7 +81,7 @@ impl From<KeyProblem> for SigningKeyError {
 
 /// A commit could not be signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the signing key made no signature that holds; give spec.commit.signing another key")]
+#[error("the signing key did not produce a valid signature; set another key in spec.commit.signing")]
 pub struct SigningFailed;
 
 impl SigningKey {

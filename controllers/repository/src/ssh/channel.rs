@@ -128,7 +128,7 @@ impl ServiceChannel {
                 waiter,
                 ..
             } = self;
-            waiter.wait("the request to be taken", async {
+            waiter.wait("the request to be accepted", async {
                 let sending = writer.data_bytes(piece);
                 tokio::pin!(sending);
                 loop {
@@ -142,7 +142,7 @@ impl ServiceChannel {
                         return Ok(());
                     }
                     if inbox.bytes > MOST_UNREAD {
-                        let what = "what comes while we send";
+                        let what = "data received while sending";
                         return Err(RemoteError::TooLarge { what });
                     }
                 }
@@ -219,7 +219,7 @@ impl ServiceChannel {
         let (reader, silent) = (&mut self.reader, self.inbox.silent);
         let next = async { Ok(reader.wait().await) };
         if !silent {
-            let message = self.waiter.wait("the rest of the answer", next)?;
+            let message = self.waiter.wait("the rest of the response", next)?;
             self.inbox.take(message);
             return Ok(());
         }

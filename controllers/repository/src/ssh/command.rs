@@ -22,7 +22,7 @@ impl SshLocation {
     pub(super) fn of(url: &RepositoryUrl) -> Result<Self, RemoteError> {
         if url.scheme() != Scheme::Ssh {
             return Err(RemoteError::Unsupported {
-                what: "the URL is not one for SSH",
+                what: "the URL is not an SSH URL",
             });
         }
         let written_out = url.as_str().contains("://");
@@ -35,7 +35,7 @@ impl SshLocation {
         };
         let usable = |text: &String| !text.starts_with('-') && !text.chars().any(char::is_control);
         let unusable = || RemoteError::Unsupported {
-            what: "the URL's user or path starts with a dash or holds a control character",
+            what: "the URL's user or path starts with a dash or contains a control character",
         };
         let user = decoded(url.user().unwrap_or(USUAL_USER));
         let user = user.filter(usable).ok_or_else(unusable)?;

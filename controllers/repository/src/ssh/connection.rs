@@ -23,11 +23,10 @@ const CLIENT: &str = concat!("SSH-2.0-gitops-reverser_", env!("CARGO_PKG_VERSION
 /// What is waited for first.
 const NO_CONNECTION: &str = "no connection";
 /// The same where the environment names a proxy; ends as [`DIRECT`] does.
-const NO_CONNECTION_BESIDE_A_PROXY: &str = "no connection; SSH does not go through the proxy of the environment: let the \
-                                            host be reached directly, or use an https URL";
+const NO_CONNECTION_BESIDE_A_PROXY: &str = "no connection; SSH does not go through the proxy of the environment: allow direct access to the host, or use an \
+ https URL";
 /// What is said where the environment names a proxy.
-const DIRECT: &str = "SSH does not go through the proxy of the environment: let the host be reached directly, or use an \
-                      https URL";
+const DIRECT: &str = "SSH does not go through the proxy of the environment: allow direct access to the host, or use an https URL";
 /// The variables that name a proxy, also in small letters.
 const PROXIES: [&str; 3] = ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY"];
 /// How long nothing has to come before we ask whether the host is still there.
@@ -148,7 +147,7 @@ impl Connection {
             Some(Some(hash)) => Ok(hash),
             None => Ok(HashAlg::Sha512),
             Some(None) => Err(RemoteError::Unsupported {
-                what: "the server takes RSA keys with SHA-1 only, which is not safe: use an ed25519 key",
+                what: "the server accepts RSA keys only with SHA-1, which is insecure: use an ed25519 key",
             }),
         }
     }
@@ -283,9 +282,9 @@ pub(super) fn from_russh(error: &russh::Error) -> RemoteError {
     match error {
         russh::Error::NoCommonAlgo { kind, .. } => RemoteError::Unsupported {
             what: match kind {
-                AlgorithmKind::Key => "the server has no host key of a kind that is safe enough",
-                AlgorithmKind::Kex => "the server has no key exchange that is safe enough",
-                _ => "the server has no encryption that is safe enough",
+                AlgorithmKind::Key => "the server offers no secure host key algorithm",
+                AlgorithmKind::Kex => "the server offers no secure key exchange algorithm",
+                _ => "the server offers no secure cipher",
             },
         },
         russh::Error::Version => RemoteError::NotAGitServer {

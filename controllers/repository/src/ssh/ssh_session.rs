@@ -54,7 +54,7 @@ impl Session for SshSession {
         channel.allow(limit);
         if channel.has_left() {
             let gone = || RemoteError::Unreachable {
-                detail: "the service ended before it was asked".to_owned(),
+                detail: "the service exited before the request was sent".to_owned(),
             };
             let error = channel.fill().err().and_then(|_| self.failure.take());
             return Err(CallError {
@@ -121,8 +121,7 @@ fn begins_like_git(channel: &mut ServiceChannel) -> Result<(), RemoteError> {
     let words = text::shown(first.split(|byte| *byte == b'\n').next().unwrap_or(first));
     Err(channel.reason_of_end().unwrap_or_else(|| {
         RemoteError::protocol(format!(
-            "it begins with {words:?}; nothing on the server may print before Git does, such as a profile of \
-             its shell"
+            "it begins with {words:?}; nothing on the server, such as a shell profile, may print before Git does"
         ))
     }))
 }

@@ -47,7 +47,7 @@ pub(super) fn add(
         bytes = encode(objects, &commit)?;
     }
     let id = gix::objs::compute_hash(objects.hash_kind(), Kind::Commit, &bytes)
-        .map_err(|error| objects.damage(format!("a commit cannot be named: {error}")))?;
+        .map_err(|error| objects.damage(format!("cannot hash a commit: {error}")))?;
     let object = NewObject::Commit(bytes.into());
     objects.add(BTreeMap::from([(id, object)]))?;
     Ok(id)

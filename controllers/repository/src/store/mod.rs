@@ -54,8 +54,8 @@ const LARGEST_WAITING: usize = 32 << 20;
 /// The most memory that one object of a fetched pack may need, or the list of all of them.
 const LARGEST_ALLOCATION: usize = 64 << 20;
 /// The error message for a pack that exceeds the allocation limit.
-const OVER_ALLOCATION: &str = "a file of the commit is larger than 64 MiB, or the commit holds more than about a million files; \
-                               keep such files in another repository or in Git LFS";
+const OVER_ALLOCATION: &str = "a file of the commit is larger than 64 MiB, or the commit contains more than about a million files; keep such \
+ files in another repository or in Git LFS";
 
 /// The object store of one branch. It has one owner and needs no locks. Deleting it loses nothing that the remote
 /// lacks.

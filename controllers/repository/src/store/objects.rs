@@ -283,7 +283,7 @@ impl Objects {
             return Err(damaged(&self.dir, format!("object {id} is no {kind}")));
         }
         data.verify_checksum(id)
-            .map_err(|_| damaged(&self.dir, format!("object {id} has another content")))?;
+            .map_err(|_| damaged(&self.dir, format!("the content of object {id} does not match its id")))?;
         Ok(Some(data.data))
     }
 

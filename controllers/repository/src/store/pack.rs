@@ -51,7 +51,7 @@ impl Pack {
 
     fn of(objects: &Objects, new: &BTreeMap<ObjectId, NewObject>) -> Result<Self, StoreError> {
         let count = u32::try_from(new.len())
-            .map_err(|_| objects.damage("an attempt has more objects than a pack can hold"))?;
+            .map_err(|_| objects.damage("a push has more objects than a pack can contain"))?;
         let of_kind = |kind| new.iter().filter(move |(_, object)| object.kind() == kind);
         let mut in_order = Vec::with_capacity(new.len());
         for kind in [Kind::Commit, Kind::Tree, Kind::Blob] {
@@ -90,7 +90,7 @@ impl Pack {
         let writer = FromEntriesIter::new(entries, &mut bytes, self.count, Version::V2, self.hash);
         for written in writer {
             written.map_err(|error| {
-                super::damaged(&self.dir, format!("a pack cannot be made: {error}"))
+                super::damaged(&self.dir, format!("cannot create a pack: {error}"))
             })?;
         }
         Ok(bytes)

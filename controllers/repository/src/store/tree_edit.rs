@@ -194,7 +194,7 @@ impl Rewrite<'_> {
         id: gix::Result<ObjectId>,
         object: NewObject,
     ) -> Result<ObjectId, StoreError> {
-        let unnamed = |error| format!("an object cannot be named: {error}");
+        let unnamed = |error| format!("cannot hash an object: {error}");
         let id = id.map_err(|error| self.objects.damage(unnamed(error)))?;
         self.staged.entry(id).or_insert(object);
         Ok(id)

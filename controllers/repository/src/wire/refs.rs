@@ -158,7 +158,7 @@ fn read_refs<R: Read>(
     let zero = first
         .iter()
         .position(|byte| *byte == 0)
-        .ok_or(RefsError::Malformed("no capabilities behind the first ref"))?;
+        .ok_or(RefsError::Malformed("no capabilities after the first ref"))?;
     let capabilities = Capabilities::from_words(&first[zero + 1..]);
     let mut refs = Collected::new(capabilities.object_format()?, max_refs);
     refs.head_target = capabilities.head_target().map(str::to_owned);
@@ -218,7 +218,7 @@ impl Collected {
             return Err(RefsError::Malformed("an object id of the wrong length"));
         }
         let id =
-            CommitId::new(id).map_err(|_| RefsError::Malformed("an object id that is no hex"))?;
+            CommitId::new(id).map_err(|_| RefsError::Malformed("an object id that is not hexadecimal"))?;
         if name == "HEAD" {
             self.head_id = Some(id);
             return Ok(());

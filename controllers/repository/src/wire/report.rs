@@ -67,13 +67,13 @@ impl Report {
         }
         let line = self.refs.iter().find(|line| line.name == name);
         match (&self.unpack, line) {
-            (None, _) => Verdict::Unclear("the report does not say whether the objects were taken"),
+            (None, _) => Verdict::Unclear("the report has no unpack status"),
             (Some(Err(reason)), _) => Verdict::NotUnpacked(reason.clone()),
-            (Some(Ok(())), None) => Verdict::Unclear("the report does not name our branch"),
+            (Some(Ok(())), None) => Verdict::Unclear("the report has no status for the pushed branch"),
             (Some(Ok(())), Some(line)) => match &line.rejected {
                 Some(reason) => Verdict::Rejected(reason.clone()),
                 None if line.redirected => {
-                    Verdict::Unclear("the server moved something else than was asked")
+                    Verdict::Unclear("the server reports a different ref update than was requested")
                 }
                 None => Verdict::Accepted,
             },
@@ -211,15 +211,15 @@ mod tests {
             ),
             (
                 &["unpack ok", "ok refs/heads/other", ""],
-                Verdict::Unclear("the report does not name our branch"),
+                Verdict::Unclear("the report has no status for the pushed branch"),
             ),
             (
                 &["ok refs/heads/main", ""],
-                Verdict::Unclear("the report does not say whether the objects were taken"),
+                Verdict::Unclear("the report has no unpack status"),
             ),
             (
                 &["unpack ok", "ok refs/heads/main", "option new-oid abc", ""],
-                Verdict::Unclear("the server moved something else than was asked"),
+                Verdict::Unclear("the server reports a different ref update than was requested"),
             ),
             (
                 &[

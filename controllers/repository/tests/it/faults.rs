@@ -1,5 +1,5 @@
-//! The failure cases of a push, each judged by what a real `git http-backend` holds afterwards. Tests are named after
-//! the cases of the contract; those that stand elsewhere: 9, 11, 24 (`remote`), 15, 21 (`push`), 34 (`store`).
+//! The failure cases of a push, each checked against the state of a real `git http-backend` afterwards. Further cases
+//! are in `remote`, `push` and `store`.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,

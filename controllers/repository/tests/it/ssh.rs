@@ -182,7 +182,7 @@ fn every_kind_and_form_of_key_opens_a_session() {
                     let wrong = secret(&[("identity", &pem), ("password", "hunter2")]);
                     let wrong = wrong.unwrap_err().to_string();
                     assert!(
-                        wrong.contains("does not open the SSH key in identity"),
+                        wrong.contains("does not decrypt the SSH key in identity"),
                         "{wrong}"
                     );
                     assert!(!wrong.contains("hunter2"), "{wrong}");

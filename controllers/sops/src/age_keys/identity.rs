@@ -31,7 +31,7 @@ pub enum InvalidIdentity {
         line: usize,
     },
     /// There is no key at all.
-    #[error("there is no age private key in it")]
+    #[error("it contains no age private key")]
     Empty,
 }
 
@@ -91,7 +91,7 @@ fn invalid(line: usize, content: &str) -> InvalidIdentity {
     let what = if upper.starts_with("AGE-SECRET-KEY-PQ-") {
         "a post-quantum key"
     } else if upper.starts_with("AGE-PLUGIN-") {
-        "the key of a plugin"
+        "a plugin key"
     } else if upper.starts_with("-----BEGIN") {
         "an SSH key or an encrypted key"
     } else {
@@ -181,9 +181,9 @@ mod tests {
             ),
             (
                 "\nAGE-PLUGIN-X-1",
-                "line 2: the key of a plugin is not supported; use one that starts with AGE-SECRET-KEY-1",
+                "line 2: a plugin key is not supported; use one that starts with AGE-SECRET-KEY-1",
             ),
-            ("# only a comment\n", "there is no age private key in it"),
+            ("# only a comment\n", "it contains no age private key"),
         ] {
             assert_eq!(Identities::parse(text).unwrap_err().to_string(), message);
         }

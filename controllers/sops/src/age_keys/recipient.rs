@@ -25,10 +25,10 @@ pub enum InvalidRecipient {
         recipient: String,
     },
     /// A private key was given instead of a public one.
-    #[error("a private key stands where a recipient belongs; replace it, and the key with it")]
+    #[error("a private key was given as a recipient; generate a new key pair and use its public key")]
     PrivateKey,
     /// The string is not a recognizable key.
-    #[error("{recipient} is no age recipient")]
+    #[error("{recipient} is not an age recipient")]
     Unknown {
         /// The text.
         recipient: String,
@@ -150,10 +150,10 @@ mod tests {
                 "age1yubikey1qwe",
                 "the plugin recipient age1yubikey1qwe is not supported; use a recipient of the form age1…",
             ),
-            ("age1broken", "age1broken is no age recipient"),
+            ("age1broken", "age1broken is not an age recipient"),
             (
                 "AGE-SECRET-KEY-1XYZ",
-                "a private key stands where a recipient belongs; replace it, and the key with it",
+                "a private key was given as a recipient; generate a new key pair and use its public key",
             ),
         ] {
             assert_eq!(text.parse::<Recipient>().unwrap_err().to_string(), message);

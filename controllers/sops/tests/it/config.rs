@@ -114,11 +114,11 @@ fn a_rule_that_cannot_be_followed_is_refused_by_name() {
         ),
         (
             "creation_rules: [{path_regex: '('}]".to_owned(),
-            "apps/.sops.yaml: creation rule 1: path_regex has another form than sops reads",
+            "apps/.sops.yaml: creation rule 1: path_regex is not in the format that sops expects",
         ),
         (
             "creation_rules: [{age: {a: b}}]".to_owned(),
-            "apps/.sops.yaml: creation rule 1: age has another form than sops reads",
+            "apps/.sops.yaml: creation rule 1: age is not in the format that sops expects",
         ),
         (
             "creation_rules: [\n".to_owned(),

@@ -1,5 +1,4 @@
-//! Faults that users of encrypted manifests reported, each tried with the real `sops`: `b084_…` proves the entry
-//! B084 of `docs/rules.md`.
+//! Bugs that users of encrypted manifests reported, each tested with the real `sops`.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use std::sync::Arc;
