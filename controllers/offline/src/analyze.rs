@@ -1,4 +1,4 @@
-//! `gitops-reverser analyze`: whether a folder on disk can be mirrored into, and which folders in it can.
+//! `gitops-reverser analyze`: reports whether a directory, and which of its subdirectories, can be a target's folder.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -20,7 +20,7 @@ use super::plan::diagnostics;
 use super::report::{AnalyzeReport, BuildReport, BuiltReport, FolderReport, Issue, LayoutReport};
 use super::{Problem, Verdict, print};
 
-/// How many files are scanned in one go: few, so that nobody waits for one who got the large ones.
+/// Files per scan batch. Small, so that large files do not leave the other threads idle.
 const PIECE: usize = 64;
 
 pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
@@ -50,7 +50,7 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
             whole
                 .stray_files()
                 .map(|path| {
-                    format!("{path} is no manifest and no kustomization reads it; it is left alone")
+                    format!("{path} is not a manifest and no kustomization reads it; it is left alone")
                 })
                 .collect(),
             sops_config_notes(disk.tree().files, &folders),
@@ -63,7 +63,7 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
             .collect(),
         folders,
     };
-    // The process ends with this command, which is faster than to take ten thousand documents apart.
+    // The process exits after this command, which is faster than dropping ten thousand documents.
     std::mem::forget((whole, disk));
     answer(&report, arguments.output)?;
     Ok(if report.folder.accepted {
@@ -85,7 +85,7 @@ fn read_whole(disk: &Disk, joining: &Joining) -> Result<Folder, ReadError> {
     };
     let threads = thread::available_parallelism().map_or(1, NonZero::get);
     thread::scope(|scope| {
-        // Room for all, so that nobody waits to hand a piece over.
+        // Enough capacity that no sender blocks.
         let (sender, scanned) = mpsc::sync_channel(pieces.len());
         for sender in iter::repeat_n(sender, threads.min(pieces.len()).saturating_sub(1)) {
             scope.spawn(move || iter::from_fn(scan_next).try_for_each(|piece| sender.send(piece)));
@@ -173,7 +173,7 @@ fn holds_file(folder: &Directory) -> bool {
     })
 }
 
-/// Reports what the kustomizations of a folder build to, and who supplies what.
+/// Reports the objects that a folder's kustomizations render, and their suppliers.
 fn builds(tree: FileTree<'_>, folder: &Folder) -> Result<Vec<BuildReport>, Problem> {
     let mut reports = Vec::new();
     for (root, render) in folder.renders() {
@@ -291,7 +291,7 @@ fn sops_config_notes(files: &Files, folders: &[FolderReport]) -> Vec<String> {
 }
 
 fn answer(report: &AnalyzeReport, output: AnalyzeOutput) -> Result<(), Problem> {
-    let failed = "cannot print the answer";
+    let failed = "cannot print the report";
     let text = match output {
         AnalyzeOutput::Text => text(report),
         AnalyzeOutput::Json => serde_json::to_string_pretty(report).context(failed)? + "\n",

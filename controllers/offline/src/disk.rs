@@ -1,7 +1,7 @@
-//! A repository on disk as the files of a commit.
+//! Presents a directory on disk as the file tree of a commit.
 //!
-//! What is there is listed at once and read when it is asked for. Links are not followed, a repository inside of
-//! another one is not looked into, and `.git` is left out.
+//! Entries are listed eagerly and read on demand. Symbolic links are not followed; nested repositories and `.git` are
+//! skipped.
 
 use std::ffi::OsStr;
 use std::fs::{self, DirEntry, File, FileType};
@@ -17,13 +17,13 @@ use model::{
 };
 use rustix::fs::{Mode, OFlags, openat};
 
-/// Room for most files, so that they are read at once.
+/// Initial buffer size, enough for most files in one read.
 const TYPICAL_FILE: usize = 8 << 10;
-/// The deepest nesting that is looked into.
+/// Maximum directory depth.
 const DEEPEST: usize = 128;
-/// From how many entries on a folder is kept open.
+/// Number of entries from which a directory's handle is kept open.
 const LARGE_FOLDER: usize = 64;
-/// How many are, at most: some systems let a process open no more than 256 files.
+/// Maximum number of open handles: some systems limit a process to 256 files.
 const MOST_OPEN_FOLDERS: usize = 128;
 
 /// Checks that a folder is there and lies in no `.git`, whose files are Git's own.
@@ -38,7 +38,7 @@ pub(super) fn check_folder(folder: &Path) -> Result<(), String> {
     for above in whole.ancestors() {
         if above.file_name().is_some_and(|name| name == ".git") {
             return Err(format!(
-                "{shown}: this folder belongs to Git itself; name the one that holds .git, or one below it"
+                "{shown}: this folder belongs to Git itself; name the one that contains .git, or one below it"
             ));
         }
         if above.join(".git").exists() {
@@ -131,7 +131,7 @@ impl Listing {
         Ok(found)
     }
 
-    /// Returns an entry, or `None` where no path of ours can hold it or nothing can be read there.
+    /// Returns an entry, or `None` if its path is not representable or it cannot be read.
     fn node(
         &mut self,
         parent: &Arc<Parent>,
@@ -196,7 +196,7 @@ impl Contents for Disk {
             let (parent, name) = listed.ok_or(io::ErrorKind::NotFound)?;
             let file = parent.open_file(name)?;
             let mut bytes = Vec::with_capacity(TYPICAL_FILE);
-            // One byte more than may be, to tell a file that is too large, or grows while it is read.
+            // Read one byte over the limit, to detect a file that is too large or grows while it is read.
             (&file).take(LARGEST_FILE + 1).read_to_end(&mut bytes)?;
             if bytes.len() as u64 > LARGEST_FILE {
                 let size = file.metadata()?.len();
@@ -227,7 +227,7 @@ fn joined(prefix: &str, name: &OsStr) -> Result<RepoPath, &'static str> {
     RepoPath::new(path).map_err(|invalid| invalid.rule)
 }
 
-/// Notes an entry that no path of ours can hold, or what lies below it.
+/// Records an entry whose path is not representable.
 fn note_unusable(
     place: &Path,
     name: &[u8],

@@ -1,4 +1,4 @@
-//! Explanations of refusals as the offline commands tell them.
+//! Explanations of refusals in the output of the offline commands.
 
 use anyhow::Result;
 use manifests::plan::{Change, Difference, Explanation, Fix, ShownValue, Supplier};
@@ -9,19 +9,19 @@ use serde_json::Value;
 
 use super::disk::unread;
 
-/// Stands for a value that is not told, because it is a secret or may be one.
+/// Placeholder for a value that is or may be secret.
 const WITHHELD: &str = "(withheld)";
 
-/// What a refusal leaves out; part of its report.
+/// The details of a refusal; part of its report.
 #[derive(Debug, Clone, Default, Serialize)]
 pub(super) struct ExplanationReport {
-    /// What the folder says at the field; nothing where it says nothing.
+    /// The field's value in the folder, if any.
     expected: Option<Value>,
-    /// What the object says there.
+    /// The field's value in the object.
     live: Option<Value>,
-    /// What gives the field its value now.
+    /// The current supplier of the field.
     supplier: Option<SupplierReport>,
-    /// Every field that the refusal is about; the first one is told above.
+    /// Every field that the refusal concerns; the first is detailed above.
     differences: Vec<DifferenceReport>,
     /// The smallest change that lifts the refusal.
     fix: Option<FixReport>,
@@ -78,7 +78,7 @@ impl ExplanationReport {
         })
     }
 
-    /// Prints lines for people, to stand below the refusal.
+    /// Prints human-readable lines to follow the refusal.
     pub(super) fn lines(&self) -> Vec<String> {
         let file = self
             .supplier
@@ -133,7 +133,7 @@ impl DifferenceReport {
         };
         let (expected, live) = (told(&self.expected), told(&self.live));
         let field = self.field.as_deref().unwrap_or("the content");
-        format!("  {field}{at}: the folder says {expected}, the object {live}")
+        format!("  {field}{at}: the folder has {expected}, the object has {live}")
     }
 }
 

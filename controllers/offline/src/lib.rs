@@ -1,10 +1,10 @@
-//! Commands that need neither a cluster nor a network: what the operator would do with files on disk.
+//! Commands that run the operator's planner on a directory, without a cluster or network.
 //!
-//! `analyze` judges a folder and the folders in it; `plan` shows, and with `--write` does, what mirroring given
-//! objects would change. Both call the planner that the operator calls, so they cannot say anything else than it.
+//! `analyze` checks a folder and its subfolders. `plan` shows what mirroring the given objects would change, and
+//! applies it with `--write`. Both call the operator's planner, so their results match the operator's.
 //!
-//! Reading order: `arguments`, `disk` (files), `objects` (what is given), `question`, `plan`, `analyze`, `report`
-//! and `explained` (JSON).
+//! Reading order: `arguments`, `disk` (files), `objects` (input objects), `question` (validated options), `plan`,
+//! `analyze`, `report` and `explained` (JSON).
 
 mod analyze;
 pub mod arguments;
@@ -20,10 +20,10 @@ use std::process::ExitCode;
 
 pub use arguments::{Analyze, Plan};
 
-/// Something failed while running.
+/// Exit code for a runtime failure.
 pub const FAILED: u8 = 1;
 
-/// The command line or the environment is wrong.
+/// Exit code for an invalid command line or environment.
 pub const WRONG_INPUT: u8 = 2;
 
 /// Something is refused; the rest is done.
@@ -39,9 +39,9 @@ enum Verdict {
 /// Why a command could not do its work.
 #[derive(Debug)]
 enum Problem {
-    /// What was given is wrong; each text is one thing.
+    /// Invalid input, with one message per problem.
     Input(Vec<String>),
-    /// The disk or the program failed.
+    /// An I/O or internal error.
     Failure(anyhow::Error),
 }
 
@@ -90,13 +90,13 @@ fn print(text: &str) -> Result<(), Problem> {
     let mut out = io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(anyhow::Error::new(error)
-            .context("cannot write the answer")
+            .context("cannot write the output")
             .into()),
         Ok(()) | Err(_) => Ok(()),
     }
 }
 
-/// Writes a line to standard error. When even that fails there is nobody left to tell.
+/// Writes a line to standard error, ignoring failures because they cannot be reported.
 pub fn complain(text: &str) {
     let mut out = std::io::stderr().lock();
     drop(writeln!(out, "{text}"));

@@ -1,4 +1,4 @@
-//! The objects and types that a person gives in files.
+//! Reads objects and type definitions from the files given on the command line.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -25,13 +25,13 @@ pub(super) struct Types {
     sensitivity: Sensitivity,
 }
 
-/// An object that a person gave.
+/// An input object.
 pub(super) enum Given {
     /// It is mirrored.
     Desired(Arc<DesiredObject>),
     /// It is not.
     LeftOut(Option<ResourceId>, Map<String, Value>, LeftOut),
-    /// Nothing of its type is (D21).
+    /// Its type is never mirrored.
     NeverMirrored(Option<ResourceId>, Map<String, Value>),
     /// Its kind is not known.
     UnknownType(Map<String, Value>),
@@ -81,9 +81,8 @@ impl Types {
         Ok(types)
     }
 
-    /// Refuses a sensitive type that does not exist, since what was meant would be written in plain text. The types
-    /// of a group that nobody has defined cannot be judged, unless a plain type has their name: then the group may be
-    /// misspelt.
+    /// Rejects an unknown sensitive type, since the intended type would be written in plain text. Types of an undefined
+    /// group cannot be validated, unless a non-sensitive type has the same name: then the group may be misspelt.
     fn check_sensitivity(&self) -> Result<(), Problem> {
         let misnamed = self.sensitivity.misnamed(&self.served);
         let is_of_known_group =
@@ -122,7 +121,7 @@ impl Types {
             .any(|object| &*object.id().type_id.group == ::crds::GROUP)
         {
             for crd in ::crds::all() {
-                defaults.add_crd(&serde_json::to_value(crd).context("cannot read our own types")?);
+                defaults.add_crd(&serde_json::to_value(crd).context("cannot read the operator's own CRD types")?);
             }
         }
         for crd in &self.definitions {
@@ -266,15 +265,15 @@ pub(super) fn read_objects(file: &Path) -> Result<Vec<Map<String, Value>>, Probl
     Ok(GivenFile::read(file)?.objects)
 }
 
-/// Reads objects that are, or were, in a cluster. What is none is no input that anything could be planned from.
+/// Reads live or deleted objects. Anything that is not an object is invalid input.
 pub(super) fn read_live_objects(file: &Path) -> Result<Vec<Map<String, Value>>, Problem> {
     let objects = read_objects(file)?;
     check_all(file, &objects)?;
     Ok(objects)
 }
 
-/// Reads everything that was observed of a collection. What is absent counts as gone, so the answer has to be
-/// complete (DL-1), and a list of the collection's kind.
+/// Reads a snapshot of a collection. Absent objects count as deleted, so it must be complete, and a list of the
+/// collection's kind.
 pub(super) fn read_snapshot(
     file: &Path,
     kind: Option<&str>,
@@ -283,20 +282,22 @@ pub(super) fn read_snapshot(
     let name = spoken(file);
     if given.documents == 0 {
         return Err(format!(
-            "--snapshot {name} holds no document, so it does not say that the collection is empty; give what kubectl prints, which is a List also where nothing is there"
+            "--snapshot {name} contains no document, which does not prove that the collection is empty; pass \
+             kubectl's output, which is a List even when there are no objects"
         )
         .into());
     }
     if given.is_cut {
         return Err(format!(
-            "--snapshot {name} holds a part of a list only: metadata.continue says that more follows; ask for the whole list, as kubectl does without --chunk-size"
+            "--snapshot {name} contains only part of a list: metadata.continue is set; request the whole list, as \
+             kubectl does without --chunk-size"
         )
         .into());
     }
     if let Some(other) = given.kinds.iter().find(|it| Some(it.as_str()) != kind) {
         let kind = kind.unwrap_or_default();
         return Err(format!(
-            "--snapshot {name} holds a {other}List, and the collection is one of {kind} objects"
+            "--snapshot {name} contains a {other}List, but the collection has {kind} objects"
         )
         .into());
     }
@@ -324,15 +325,15 @@ fn problem_of(object: &Map<String, Value>) -> Option<String> {
     if let Some(missing) = ["apiVersion", "kind"].into_iter().find(|key| !is_text(key)) {
         return Some(match object.get(missing) {
             None | Some(Value::Null) => {
-                format!("a document is no Kubernetes object: it has no {missing}")
+                format!("a document is not a Kubernetes object: it has no {missing}")
             }
-            Some(_) => format!("a document is no Kubernetes object: its {missing} is no text"),
+            Some(_) => format!("a document is not a Kubernetes object: its {missing} is not a string"),
         });
     }
     let metadata = match object.get("metadata") {
         Some(Value::Object(metadata)) => metadata,
         None | Some(Value::Null) => return Some(format!("{} has no metadata", title(object))),
-        Some(_) => return Some(format!("the metadata of {} is no map", title(object))),
+        Some(_) => return Some(format!("the metadata of {} is not a map", title(object))),
     };
     let what_else = |key: &str| match metadata.get(key) {
         None | Some(Value::Null | Value::String(_)) => None,
@@ -343,7 +344,7 @@ fn problem_of(object: &Map<String, Value>) -> Option<String> {
     for key in ["name", "namespace"] {
         if let Some(what) = what_else(key) {
             return Some(format!(
-                "metadata.{key} of {} is {what} and no text; put quotes around it",
+                "metadata.{key} of {} is {what}, not a string; put quotes around it",
                 title(object)
             ));
         }
@@ -354,13 +355,13 @@ fn problem_of(object: &Map<String, Value>) -> Option<String> {
     None
 }
 
-/// What a file that a person gives holds.
+/// The content of an input file.
 #[derive(Default)]
 struct GivenFile {
     objects: Vec<Map<String, Value>>,
     /// How many documents there are, those that hold no object included.
     documents: usize,
-    /// Whether a list says that it goes on elsewhere.
+    /// Whether a list has a continue token.
     is_cut: bool,
     /// The kinds of the lists that are for one kind only.
     kinds: Vec<String>,
@@ -399,7 +400,7 @@ impl GivenFile {
                 match (map.remove("items"), of_items) {
                     (Some(Value::Array(items)), Some(kind)) => self.take_items(&map, &kind, items),
                     (items, Some(kind)) if is_list(&map, &kind, items.as_ref()) => {
-                        Err(format!("the items of a {kind}List are no list"))
+                        Err(format!("the items field of a {kind}List is not a list"))
                     }
                     (items, _) => {
                         if let Some(items) = items {
@@ -411,7 +412,7 @@ impl GivenFile {
                 }
             }
             Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-                Err("a document is no Kubernetes object".to_owned())
+                Err("a document is not a Kubernetes object".to_owned())
             }
         }
     }
@@ -442,8 +443,7 @@ impl GivenFile {
     }
 }
 
-/// Says whether what has no list of items is meant as a list: an object of a custom kind may end with `List` too,
-/// and has a name.
+/// Whether a value without items is meant as a list: a custom kind may end in `List` too, but its objects have names.
 fn is_list(map: &Map<String, Value>, kind: &str, items: Option<&Value>) -> bool {
     let has_name = map
         .get("metadata")

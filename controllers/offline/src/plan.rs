@@ -1,4 +1,4 @@
-//! `gitops-reverser plan`: what mirroring given objects would change in a folder on disk.
+//! `gitops-reverser plan`: shows what mirroring the given objects would change in a directory.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -144,8 +144,8 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
     }
     if question.without_managers > 0 {
         diagnostics.push(format!(
-            "{} object(s) came without managedFields, so a chosen port or address is taken for an allocated one, and \
-             an autoscaler's replicas for a person's; use kubectl get --show-managed-fields",
+            "{} object(s) came without managedFields, so an explicit port or address is treated as allocated, and \
+             autoscaled replicas as set by hand; use kubectl get --show-managed-fields",
             question.without_managers
         ));
     }
@@ -170,12 +170,12 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
     })
 }
 
-/// Says what a folder holds that is never touched.
+/// Reports the documents of a folder that are never touched.
 pub(super) fn diagnostics(facts: &manifests::plan::FolderFacts) -> Vec<String> {
     [
         (
             facts.unknown_kinds,
-            "documents of a kind that is not known; they are never touched (give --crds to have them joined)",
+            "documents of a kind that is not known; they are never touched (pass --crds to match them with objects)",
         ),
         (
             facts.without_namespace,
@@ -183,7 +183,8 @@ pub(super) fn diagnostics(facts: &manifests::plan::FolderFacts) -> Vec<String> {
         ),
         (
             facts.encrypted_identities,
-            "documents whose kind, name or namespace is encrypted; nobody can tell which object they are, so they are never touched (encrypt data and stringData only)",
+            "documents whose kind, name or namespace is encrypted; they cannot be identified, so they are never \
+             touched (encrypt data and stringData only)",
         ),
     ]
     .into_iter()
@@ -234,7 +235,7 @@ fn decision(one: &manifests::plan::ObjectDecision) -> DecisionReport {
 
 fn answer(report: &PlanReport, output: PlanOutput) -> Result<(), Problem> {
     if output == PlanOutput::Json {
-        let mut text = serde_json::to_string_pretty(report).context("cannot print the answer")?;
+        let mut text = serde_json::to_string_pretty(report).context("cannot print the report")?;
         text.push('\n');
         return print(&text);
     }

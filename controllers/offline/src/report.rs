@@ -1,4 +1,4 @@
-//! What the offline commands answer to programs.
+//! Machine-readable reports of the offline commands.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::explained::{ExplanationReport, FixReport, SupplierReport};
 
-/// The judgement of one folder.
+/// The result of checking one folder.
 #[derive(Debug, Serialize)]
 pub(super) struct FolderReport {
     /// The folder, from the root.
@@ -35,7 +35,7 @@ pub(super) struct FolderReport {
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct LayoutReport {
-    /// How the folder is written, as `status.placement.mode` says it; nothing where several roots give no answer.
+    /// The value of `status.placement.mode`; absent if several roots make it ambiguous.
     pub(super) mode: Option<&'static str>,
     /// The folders of the kustomizations that are built, from the root.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -45,7 +45,7 @@ pub(super) struct LayoutReport {
     pub(super) read_only_bases: Vec<String>,
 }
 
-/// What one kustomization builds to.
+/// The output of one kustomization.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct BuildReport {
@@ -63,7 +63,7 @@ pub(super) struct BuiltReport {
     pub(super) name: String,
     /// The file of its document, or the kustomization that generates it.
     pub(super) file: Option<String>,
-    /// What gives it the values that its document does not.
+    /// The suppliers of values that do not come from its document.
     pub(super) suppliers: Vec<SupplierReport>,
 }
 
@@ -80,11 +80,11 @@ pub(super) struct Issue {
     line: Option<u32>,
     /// The field.
     field: Option<String>,
-    /// Who can lift it.
+    /// Who can fix it.
     actor: &'static str,
-    /// What happened.
+    /// Description of the problem.
     message: String,
-    /// What to do.
+    /// How to fix it.
     remedy: String,
     /// The change that does it, where one is known.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -162,7 +162,7 @@ pub(super) struct DecisionReport {
     pub(super) placement: Option<&'static str>,
 }
 
-/// The answer of `plan`.
+/// The report of `plan`.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PlanReport {
@@ -172,7 +172,7 @@ pub(super) struct PlanReport {
     pub(super) retained: Vec<RetainedReport>,
     pub(super) left_out: Vec<LeftOutReport>,
     pub(super) decisions: Vec<DecisionReport>,
-    /// How many objects met each fate.
+    /// Object counts by outcome.
     pub(super) counts: Counts,
     /// Encrypted files that keep other recipients than their creation rule, or the target, names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -180,7 +180,7 @@ pub(super) struct PlanReport {
     pub(super) diagnostics: Vec<String>,
 }
 
-/// The answer of `analyze`.
+/// The report of `analyze`.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AnalyzeReport {
@@ -188,12 +188,12 @@ pub(super) struct AnalyzeReport {
     pub(super) folder: FolderReport,
     /// How many documents there are of each kind.
     pub(super) inventory: BTreeMap<String, usize>,
-    /// What its kustomizations build to, and who supplies what.
+    /// The output of its kustomizations, with suppliers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) builds: Vec<BuildReport>,
     /// The folders in it, each with its own verdict; an accepted one stands for those below it.
     pub(super) folders: Vec<FolderReport>,
-    /// What is worth knowing and no reason to refuse.
+    /// Warnings that do not cause a refusal.
     pub(super) diagnostics: Vec<String>,
     /// GitTargets that would work, as manifests.
     pub(super) suggested_git_targets: Vec<serde_json::Value>,
@@ -330,7 +330,7 @@ impl RefusalReport {
         }
     }
 
-    /// Makes the refusal of an object whose kind nobody knows.
+    /// Creates the refusal for an object of an unknown kind.
     pub(super) fn unknown_type(title: &str) -> Self {
         Self {
             code: model::RefusalCode::UnknownType.as_str(),
@@ -343,11 +343,11 @@ impl RefusalReport {
             explanation: ExplanationReport::default(),
             actor: Actor::Platform.as_str(),
             message: format!("the kind of {title} is not known"),
-            remedy: "give its CustomResourceDefinition with --crds".to_owned(),
+            remedy: "pass its CustomResourceDefinition with --crds".to_owned(),
         }
     }
 
-    /// Prints the refusal and what explains it, for people. What refuses the whole folder is told with its issues.
+    /// Prints the refusal and its explanation. A refusal of the whole folder is printed with the folder's issues.
     pub(super) fn lines(&self) -> Vec<String> {
         let issue = Issue {
             issue: self.issue.unwrap_or(self.code),

@@ -1,4 +1,4 @@
-//! From the outcome of a plan to what the views show. Pure.
+//! Converts the outcome of a plan into view results. Pure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -105,7 +105,7 @@ fn add_details(
         planned.diff += &base.diff(Some(&planned.id), edit)?;
     }
     if let Decision::Refused(refusal) = decision {
-        // The details of a refused folder are about other files, which the right to this object does not cover.
+        // The details of a refused folder concern other files, which the permission for this object does not cover.
         let details = outcome.explanations.objects.get(&planned.id);
         let details = details.filter(|_| refusal.scope != RefusalScope::Folder);
         planned.refusal = Some(Box::new(explain(refusal, details, base)));

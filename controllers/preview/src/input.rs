@@ -1,4 +1,4 @@
-//! From a question to the intents that a write would be planned with.
+//! Collects the intents for a preview or review request, as a write would.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

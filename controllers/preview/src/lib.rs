@@ -25,7 +25,7 @@ const KEPT_FOLDERS: usize = 2;
 /// How long a folder is kept after its last use.
 const KEPT_FOR: Duration = Duration::from_secs(60);
 
-/// Plans for the targets of the fleet.
+/// Plans previews and reviews for the fleet's targets.
 pub struct Previewer {
     mirrors: Mirrors,
     /// The most recently used first.

@@ -1,4 +1,4 @@
-//! `commonAnnotations:`.
+//! The `commonAnnotations:` transformer.
 
 use super::field_spec::{FieldSpec, WrongShape};
 use super::node::{FileId, Site, Supplier};
@@ -31,7 +31,6 @@ const FIELDS: [FieldSpec; 9] = [
     ),
 ];
 
-/// Adds annotations to an object.
 pub(crate) fn annotate(
     object: &mut Object,
     annotations: &Pairs,

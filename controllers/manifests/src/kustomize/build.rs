@@ -1,4 +1,4 @@
-//! One build: objects are read, generated, patched and changed, in the order of kustomize (B1).
+//! Runs one build: reads, generates, patches and transforms objects in the same order as kustomize.
 
 use std::collections::{HashMap, HashSet};
 
@@ -22,15 +22,15 @@ const MAX_DEPTH: usize = 100;
 /// A component is built anew at each use, so nested ones could multiply without end.
 const MAX_COMPONENT_USES: usize = 10_000;
 
-/// Builds a folder from what a survey found.
+/// Builds a folder from the kustomizations in a graph.
 pub(crate) struct Builder<'b, 'a> {
     loader: &'b mut Loader<'a>,
     graph: &'b Graph,
     root: &'b FolderPath,
-    /// How many entries lead to a folder; what is needed again is kept.
+    /// Number of entries that refer to each folder; results that are needed again are cached.
     uses: HashMap<&'b FolderPath, usize>,
     built: HashMap<FolderPath, Vec<Object>>,
-    /// Where a null is written as nothing and read as an empty text.
+    /// Sites of implicit nulls that kustomize turns into empty strings.
     empties: HashSet<Site>,
     /// How often a component was applied.
     applied: usize,
@@ -93,7 +93,7 @@ impl<'b, 'a> Builder<'b, 'a> {
         if depth > MAX_DEPTH {
             let at = location(&reader.path, 1, None);
             let message =
-                format!("it is the base of more than {MAX_DEPTH} others, one above the other");
+                format!("bases are nested more than {MAX_DEPTH} levels deep");
             let remedy = "nest fewer bases";
             return Err(Issue::of_author(Feature::RenderFailed, at, message, remedy).into());
         }
@@ -211,8 +211,8 @@ impl<'b, 'a> Builder<'b, 'a> {
             }
             if !found {
                 let at = location(&reader.path, entry.name.line, Some("replicas".to_owned()));
-                let message = format!("the entry {:?} is for no workload", entry.name.value);
-                let remedy = "correct the name, or take the entry out";
+                let message = format!("the entry {:?} matches no workload", entry.name.value);
+                let remedy = "correct the name, or remove the entry";
                 return Err(Issue::of_author(Feature::RenderFailed, at, message, remedy).into());
             }
         }
@@ -221,7 +221,7 @@ impl<'b, 'a> Builder<'b, 'a> {
         })
     }
 
-    /// Changes every object.
+    /// Applies a transformer to every object.
     fn each(
         &self,
         objects: &mut [Object],
@@ -251,7 +251,7 @@ impl<'b, 'a> Builder<'b, 'a> {
 
     fn clash(&self, reader: &Reader, (field, line): (&str, u32), object: &Object) -> BuildError {
         let at = location(&reader.path, line, Some(field.to_owned()));
-        let message = format!("{} is there twice", object.title());
+        let message = format!("duplicate object {}", object.title());
         let remedy = "keep one of the two, or give them different names or namespaces";
         Issue::of_author(Feature::RenderFailed, at, message, remedy).into()
     }
@@ -275,20 +275,20 @@ fn relabel(
     annotations::annotate(object, &kustomization.common_annotations, file)
 }
 
-/// Objects that are gathered, each id once.
+/// The objects accumulated so far, with unique ids.
 struct Gathered {
     objects: Vec<Object>,
     ids: HashSet<Id>,
 }
 
 impl Gathered {
-    /// Says whether an object is or was known by an id.
+    /// Whether an object has or had this id.
     fn ever_knew(&self, id: &Id) -> bool {
         let mut objects = self.objects.iter();
         self.ids.contains(id) || objects.any(|object| object.previous.contains(id))
     }
 
-    /// Adds an object, or gives it back where another one is known by the same.
+    /// Adds an object, or returns it if its id is already in use.
     fn add(&mut self, object: Object) -> Result<(), Box<Object>> {
         if self.ids.insert(object.id()) {
             self.objects.push(object);
@@ -299,7 +299,7 @@ impl Gathered {
     }
 }
 
-/// Names the file that a kustomization would have.
+/// Returns the default path of a folder's kustomization file.
 pub(crate) fn fallback(folder: &FolderPath) -> RepoPath {
     folder
         .join(FILE_NAMES[0])
@@ -327,7 +327,7 @@ fn missing(folder: &FolderPath) -> Issue {
 
 const LOCAL: &str = "config.kubernetes.io/local-config";
 
-/// Annotations that kustomize takes out of whatever it builds.
+/// Annotations that kustomize strips from its output.
 pub(crate) const TAKEN_OUT: [&str; 5] = [
     "alpha.config.kubernetes.io/transformations",
     "config.k8s.io/id",
@@ -336,15 +336,14 @@ pub(crate) const TAKEN_OUT: [&str; 5] = [
     "config.kubernetes.io/path",
 ];
 
-/// Says whether an object is only there for kustomize itself.
+/// Whether an object is local configuration, which kustomize omits from its output.
 fn is_local(node: &Node) -> bool {
     let annotations = node.get("metadata").and_then(|it| it.get("annotations"));
     let local = annotations.and_then(|annotations| annotations.get(LOCAL));
     local.is_some_and(|local| local.as_str() != Some("false"))
 }
 
-/// Cleans the annotations of an object as kustomize does at the end: all of them are texts, and there is no empty
-/// mapping of them.
+/// Normalizes annotations as kustomize does at the end: values become strings, and an empty mapping is dropped.
 fn finish(node: &mut Node) {
     let Some(metadata) = node.get_mut("metadata").and_then(Node::fields_mut) else {
         return;
@@ -368,7 +367,7 @@ fn finish(node: &mut Node) {
     }
 }
 
-/// Makes empty texts of the nulls that stand at some places.
+/// Replaces the nulls at the given sites with empty strings.
 fn fill(node: &mut Node, empties: &HashSet<Site>) {
     match &mut node.content {
         Content::Scalar(value) => {

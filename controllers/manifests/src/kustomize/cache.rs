@@ -1,4 +1,4 @@
-//! What was read of files, kept from one build to the next.
+//! Cache of parsed files, shared between builds.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use super::node::FileId;
 use super::parse::Kustomization;
 use super::read::Purpose;
 
-/// Files as they were read, by path and content, for builds of one repository that follow each other. A file that
-/// stays the same is parsed once, whatever reads it. It holds values, and no text.
+/// Parsed files by path and content, for successive builds of one repository. An unchanged file is parsed once, however
+/// many builds read it. Stores parsed values, not source text.
 #[derive(Debug, Clone, Default)]
 pub struct Cache {
     paths: Vec<RepoPath>,
@@ -20,7 +20,7 @@ pub struct Cache {
     kept: HashMap<FileId, Kept>,
 }
 
-/// What is kept of a file, as long as it holds the same.
+/// A cache entry, valid while the file's content is unchanged.
 #[derive(Debug, Clone)]
 struct Kept {
     content: ContentId,
@@ -30,14 +30,14 @@ struct Kept {
 }
 
 impl Cache {
-    /// Gives up what was read of files that are not wanted any more.
+    /// Evicts the files that are no longer needed.
     pub fn retain(&mut self, mut is_wanted: impl FnMut(&RepoPath) -> bool) {
         let paths = &self.paths;
         self.kept
             .retain(|file, _| paths.get(index(*file)).is_some_and(&mut is_wanted));
     }
 
-    /// Returns the number of a file, which it keeps.
+    /// Returns the stable id of a file.
     pub(crate) fn id(&mut self, path: &RepoPath) -> FileId {
         if let Some(id) = self.ids.get(path) {
             return *id;
@@ -119,7 +119,7 @@ impl Cache {
     }
 }
 
-/// Returns the position of a file among those that have a number.
+/// Returns the index of a file among those that have an id.
 pub(crate) fn index(id: FileId) -> usize {
     usize::try_from(id.0).unwrap_or(usize::MAX)
 }

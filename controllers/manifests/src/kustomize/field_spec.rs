@@ -1,4 +1,4 @@
-//! Fields of objects by kind and path, as kustomize's tables name them.
+//! Field specs: fields selected by kind and path, as in kustomize's transformer tables.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +10,20 @@ use super::object::{Step, Trail, TypeOf};
 /// A field that a transformer writes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FieldSpec {
-    /// The group, or nothing for every one.
+    /// The group; empty matches all.
     pub(crate) group: &'static str,
-    /// The version, or nothing for every one.
+    /// The version; empty matches all.
     pub(crate) version: &'static str,
-    /// The kind, or nothing for every one.
+    /// The kind; empty matches all.
     pub(crate) kind: &'static str,
-    /// The keys that lead to it. Lists on the way are gone through; a key with brackets has to hold one.
+    /// The keys that lead to the field. Lists are traversed; a key with brackets must contain a list.
     pub(crate) path: &'static str,
-    /// Whether what is missing on the way is made.
+    /// Whether missing fields are created.
     pub(crate) create: bool,
 }
 
 impl FieldSpec {
-    /// Names a place that is made where it is missing.
+    /// Returns a spec whose field is created if missing.
     pub(crate) const fn made(
         group: &'static str,
         version: &'static str,
@@ -45,7 +45,7 @@ impl FieldSpec {
             && (self.version.is_empty() || self.version == what.version)
     }
 
-    /// Calls `visit` with every node that the path leads to, and makes what may be made.
+    /// Calls `visit` with every node at the path, creating fields if the spec allows it.
     pub(crate) fn walk(
         &self,
         node: &mut Node,
@@ -57,7 +57,7 @@ impl FieldSpec {
     }
 }
 
-/// Calls `visit` with every node that a path leads to, and makes what is missing.
+/// Calls `visit` with every node at a path, creating missing fields.
 pub(crate) fn walk(
     node: &mut Node,
     path: &str,
@@ -67,7 +67,7 @@ pub(crate) fn walk(
     walk_on(node, path, Trail::Start, make, visit)
 }
 
-/// Goes on with a walk that has come to a node.
+/// Continues a walk at a node.
 pub(crate) fn walk_on(
     node: &mut Node,
     path: &str,
@@ -78,21 +78,21 @@ pub(crate) fn walk_on(
     Walk { make }.down(node, Some(path), trail, visit)
 }
 
-/// What is done with a node at the end of a path.
+/// Callback for a node at the end of a path.
 pub(crate) type Visit<'v> = dyn FnMut(&mut Node, Trail<'_>) -> Result<(), WrongShape> + 'v;
 
-/// What is put where a field is missing.
+/// The value to create for a missing field.
 pub(crate) enum Make<'a> {
     /// Nothing.
     Nothing,
-    /// A text, for `visit` to write.
+    /// A string, for `visit` to overwrite.
     Scalar(&'a Supplier),
     /// A mapping.
     Mapping(&'a Supplier),
 }
 
 impl Make<'_> {
-    /// Returns an empty value of the kind that is wanted, of a mapping on the way to it, or nothing.
+    /// Returns an empty value of the requested type, an empty mapping for an intermediate field, or nothing.
     fn content(&self, is_last: bool) -> Option<Content> {
         match self {
             Self::Nothing => None,
@@ -109,12 +109,12 @@ impl Make<'_> {
     }
 }
 
-/// A value of another shape than a field has, where kustomize would give up.
+/// A value of an unexpected type, at which kustomize fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WrongShape {
-    /// The way to it.
+    /// The path to the value.
     pub(crate) field: String,
-    /// What would have to be there.
+    /// The expected type.
     pub(crate) wanted: &'static str,
 }
 
@@ -173,7 +173,7 @@ impl Walk<'_> {
         }
     }
 
-    /// Finds the field that a part of a path names, or makes it.
+    /// Finds or creates the field that a path segment names.
     fn field<'f, 'n>(
         &self,
         fields: &'f mut BTreeMap<String, Node>,
@@ -202,7 +202,7 @@ impl Walk<'_> {
     }
 }
 
-/// Returns the node at the end of a way.
+/// Returns the node at a path.
 pub(crate) fn node_at<'a>(node: &'a mut Node, way: &[Step]) -> Option<&'a mut Node> {
     way.iter()
         .try_fold(node, |node, step| match (step, &mut node.content) {

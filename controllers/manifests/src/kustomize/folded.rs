@@ -1,9 +1,9 @@
-//! Folded text as kustomize writes it: not always as it reads it.
+//! Reproduces how kustomize alters folded block scalars.
 //!
-//! Kustomize keeps the style of every value that it does not touch. Where it writes a folded block, a line break
-//! before a line that is indented further becomes two.
+//! Kustomize keeps the style of every value that it does not touch. When it writes a folded block, it doubles a line
+//! break before a more indented line.
 
-/// Returns what a reader finds who reads a folded text that kustomize has written.
+/// Returns the value of a folded scalar after kustomize has written it and it is parsed again.
 pub(crate) fn refold(text: String) -> String {
     let is_quoted = text.contains(" \n")
         || text.ends_with(' ')

@@ -1,4 +1,4 @@
-//! From an entry of `configMapGenerator:` to the object that it generates.
+//! Generates objects from the entries of `configMapGenerator:`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ fn contents(reader: &Reader, index: usize, loader: &mut Loader<'_>) -> Result<Fi
     Ok(files)
 }
 
-/// An entry and the file that it stands in.
+/// An entry and the file that contains it.
 struct Entry<'e> {
     entry: &'e parse::ConfigMapEntry,
     file: FileId,

@@ -1,8 +1,7 @@
-//! Which kustomization reads what.
+//! The dependency graph of kustomizations.
 //!
-//! A graph holds every kustomization that its starts reach, also outside of their folder, and every reason for
-//! which one of them cannot be built as far as that shows without building: what is not modelled, what leads
-//! nowhere, and what leads back to itself.
+//! A graph contains every kustomization reachable from its starting folders, also outside of them, and every issue that
+//! can be detected without building: unsupported features, dangling references and cycles.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,22 +18,22 @@ use super::parse::{FILE_NAMES, Kustomization, Located, PatchEntry, PatchField};
 use super::path::spell;
 use super::survey::Survey;
 
-/// Kustomizations and what they read.
+/// Kustomizations and the files and folders that they reference.
 #[derive(Debug, Clone, Default)]
 pub struct Graph {
     nodes: BTreeMap<FolderPath, Reader>,
 }
 
-/// A kustomization with what it reads.
+/// A kustomization with its resolved references.
 #[derive(Debug, Clone)]
 pub struct Reader {
     /// Its file.
     pub path: RepoPath,
-    /// What it says.
+    /// Its parsed content.
     pub kustomization: Arc<Kustomization>,
-    /// Where its `resources:` lead, in their order. What leads nowhere is among the issues.
+    /// Its resolved `resources:`, in order. Dangling entries are reported as issues instead.
     pub resources: Vec<Located<Resource>>,
-    /// Where its `components:` lead, in their order.
+    /// Its resolved `components:`, in order.
     pub components: Vec<Located<FolderPath>>,
     /// Its patches, in their order.
     pub patches: Vec<PatchFile>,
@@ -77,27 +76,27 @@ impl PatchFile {
     }
 }
 
-/// Where an entry of `resources:` leads.
+/// The target of a `resources:` entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Resource {
-    /// To a file of objects.
+    /// A manifest file.
     File(RepoPath),
-    /// To another kustomization.
+    /// Another kustomization.
     Folder(FolderPath),
 }
 
-/// Reads every kustomization of a folder and what they read elsewhere.
+/// Loads every kustomization in a folder and those that they reference elsewhere.
 ///
 /// # Errors
-/// Returns what went wrong where a file cannot be read.
+/// Fails if a file cannot be read.
 pub fn graph(tree: FileTree<'_>, folder: &FolderPath) -> Result<Graph, ReadError> {
     graph_with(tree, folder, &mut Cache::default())
 }
 
-/// Reads every kustomization of a folder and what they read elsewhere, but for what was read before.
+/// Loads every kustomization in a folder and those that they reference elsewhere, reusing cached files.
 ///
 /// # Errors
-/// Returns what went wrong where a file cannot be read.
+/// Fails if a file cannot be read.
 pub fn graph_with(
     tree: FileTree<'_>,
     folder: &FolderPath,
@@ -111,10 +110,10 @@ pub fn graph_with(
     Graph::survey(&mut Loader::new(tree, cache), starts)
 }
 
-/// Reads some kustomizations and what they read elsewhere, but for what was read before.
+/// Loads the given kustomizations and those that they reference, reusing cached files.
 ///
 /// # Errors
-/// Returns what went wrong where a file cannot be read.
+/// Fails if a file cannot be read.
 pub fn graph_of(
     tree: FileTree<'_>,
     folders: impl IntoIterator<Item = FolderPath>,
@@ -123,11 +122,11 @@ pub fn graph_of(
     Graph::survey(&mut Loader::new(tree, cache), folders)
 }
 
-/// Finds the kustomizations outside of a folder that read something in it: all that they read, and the folders of those
-/// that no other one outside reads.
+/// Finds the kustomizations outside a folder that read something in it. Returns their graph, and the folders of those
+/// that no other outside kustomization includes.
 ///
 /// # Errors
-/// Returns what went wrong where a file cannot be read.
+/// Fails if a file cannot be read.
 pub fn readers_of(
     tree: FileTree<'_>,
     folder: &FolderPath,
@@ -219,7 +218,7 @@ impl Graph {
         self.nodes.keys()
     }
 
-    /// Returns the folders below another one that no kustomization below it reads: what is built there.
+    /// Returns the render roots below a folder: the kustomizations that no other one below it includes.
     pub fn roots(&self, below: &FolderPath) -> Vec<&FolderPath> {
         let inside = |folder: &FolderPath| is_in(folder, below);
         let readers = self.nodes.iter().filter(|(folder, _)| inside(folder));
@@ -229,7 +228,7 @@ impl Graph {
         let mut roots: Vec<_> = folders
             .filter(|folder| inside(folder) && !read.contains(folder))
             .collect();
-        // A component that nothing here uses is no build of its own beside real ones.
+        // An unused component does not count as a root when there are real ones.
         let is_spare = |folder: &FolderPath| folder != below && self.is_component(folder);
         if !roots.iter().all(|root| is_spare(root)) {
             roots.retain(|root| !is_spare(root));
@@ -283,7 +282,7 @@ impl Graph {
         reached
     }
 
-    /// Returns all issues, sorted. What stands outside of a folder is also named as it is spelled from there.
+    /// Returns all issues, sorted. An issue outside the folder also gives its path relative to that folder.
     pub fn issues(&self, from: &FolderPath) -> Vec<Issue> {
         self.issues_of(from, |_| true)
     }
@@ -304,8 +303,8 @@ impl Graph {
         issues
     }
 
-    /// Reports what leads back to itself, always at the same file of the circle, and what leads to a folder that
-    /// holds one of those on the way there, which kustomize takes for a circle too.
+    /// Reports cycles, always at the same file of a cycle. Also reports a reference to a parent folder of a
+    /// kustomization on the current path, which kustomize treats as a cycle too.
     fn report_cycles(&mut self) {
         let mut found = Vec::new();
         let mut in_circles: BTreeSet<&FolderPath> = BTreeSet::new();
@@ -324,7 +323,7 @@ impl Graph {
                 in_circles.extend(circle);
             } else if let Some(above) = below.iter().find(|below| is_in(folder, below)) {
                 let entry = reader.entry_to(|next| self.reached_from(next).contains(above));
-                let what = "leads to a folder that holds this kustomization";
+                let what = "leads to a folder that contains this kustomization";
                 found.push((folder.clone(), entry, what));
             }
         }
@@ -335,15 +334,15 @@ impl Graph {
                 reader.issues.push(Issue::of_author(
                     Feature::RenderFailed,
                     at,
-                    format!("an entry of resources {what}, and kustomize builds no circle"),
-                    "take the entry out",
+                    format!("an entry of resources {what}, which kustomize rejects as a cycle"),
+                    "remove the entry",
                 ));
             }
         }
     }
 }
 
-/// Adds to an issue outside of a folder how its place is spelled from there.
+/// Adds the folder-relative path to an issue outside that folder.
 pub(crate) fn spelled(mut issue: Issue, from: &FolderPath) -> Issue {
     if !from.contains(&issue.at.path) {
         let spelled = spell(from, &issue.at.path);
@@ -361,14 +360,14 @@ pub(crate) fn is_in(folder: &FolderPath, above: &FolderPath) -> bool {
 }
 
 impl Reader {
-    /// Returns the files that it names outside of its own folder. Kustomize builds them only where it is told not to
-    /// mind, as Flux does and Argo CD does not by itself.
+    /// Returns the referenced files outside its own folder. Kustomize loads them only with load restrictions off, as
+    /// Flux does and Argo CD by default does not.
     pub fn unrestricted(&self) -> Vec<&RepoPath> {
         let folder = self.path.parent();
         self.files().filter(|path| !folder.contains(path)).collect()
     }
 
-    /// Returns the files that it names.
+    /// Returns the files that it references.
     pub fn files(&self) -> impl Iterator<Item = &RepoPath> {
         let resources = self.resources.iter();
         let resources = resources.filter_map(|resource| match &resource.value {

@@ -1,4 +1,4 @@
-//! References of images, taken apart as kustomize does.
+//! Parses image references as kustomize does.
 
 /// A reference in its parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,7 +11,7 @@ pub(crate) struct ImageReference {
 }
 
 impl ImageReference {
-    /// Takes a reference apart. A colon before the first slash belongs to the host.
+    /// Splits a reference. A colon before the first slash belongs to the host.
     pub(crate) fn read(text: &str) -> Self {
         let path = text.find('/').unwrap_or(0);
         let find = |sign: char| text[path..].find(sign).map(|at| path + at);

@@ -1,4 +1,4 @@
-//! `images:`.
+//! The `images:` transformer.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ const FIELDS: [&str; 6] = [
     "spec/template/spec/volumes[]/image/reference",
 ];
 
-/// Writes what the entries say into every reference of an object that they match.
+/// Applies the entries to every matching image reference of an object.
 pub(crate) fn rename(
     object: &mut Object,
     entries: &[ImageEntry],
@@ -34,7 +34,7 @@ pub(crate) fn rename(
     if entries.is_empty() || object.kind() == "CustomResourceDefinition" {
         return Ok(());
     }
-    // A place that both rules find is written twice, which shows where the new name has a tag of its own.
+    // A field that both rules match is transformed twice, which matters if the new name includes a tag.
     let mut places = Vec::new();
     containers(&object.node, Trail::Start, &mut places)?;
     let mut visit = |node: &mut Node, trail: Trail<'_>| {
@@ -119,7 +119,7 @@ fn container(item: &Node, trail: Trail<'_>, places: &mut Vec<Way>) -> Result<(),
 fn check_scalar(node: &Node, trail: Trail<'_>) -> Result<(), WrongShape> {
     match node.content {
         Content::Scalar(_) => Ok(()),
-        Content::Sequence(_) | Content::Mapping(_) => Err(WrongShape::at(trail, "a text")),
+        Content::Sequence(_) | Content::Mapping(_) => Err(WrongShape::at(trail, "a string")),
     }
 }
 
@@ -138,7 +138,7 @@ fn apply(
         reference.name.clone_from(&name.value);
         parts.name = part(name, file);
     }
-    // A new tag takes a digest away, and the other way round.
+    // A new tag removes the digest, and vice versa.
     if entry.new_tag.is_some() || entry.digest.is_some() {
         let text = |part: &Option<Located<String>>| part.as_ref().map(|part| part.value.clone());
         reference.tag = text(&entry.new_tag);
@@ -150,7 +150,7 @@ fn apply(
     if resolve(&text) != Meaning::Text {
         return Err(WrongShape::of(
             way,
-            "a text that is read as one without quotes",
+            "a string that needs no quotes",
         ));
     }
     node.content = Content::Scalar(Value::String(text));
@@ -164,7 +164,7 @@ fn part(text: &Located<String>, file: FileId) -> ImagePart {
     ImagePart::Entry(Site { file, at: text.at })
 }
 
-/// Returns who supplied the parts of a reference so far.
+/// Returns the current suppliers of a reference's parts.
 fn parts(supplier: &Supplier, reference: &ImageReference) -> ImageParts {
     if let Supplier::Image(parts) = supplier {
         return ImageParts::clone(parts);

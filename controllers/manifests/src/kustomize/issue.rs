@@ -1,18 +1,18 @@
-//! Why a kustomization is not rendered, by the name of the feature.
+//! Reasons why a kustomization cannot be rendered, classified by feature.
 
 use std::fmt;
 
 use model::files::ReadError;
 use model::{Actor, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RepoPath};
 
-/// The part of kustomize that stands in the way.
+/// The kustomize feature that prevents rendering.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Feature {
     /// The file is not a kustomization that kustomize would read.
     Unparseable,
-    /// An `images:` entry that means nothing.
+    /// An invalid `images:` entry.
     Images,
-    /// A `replicas:` entry that means nothing.
+    /// An invalid `replicas:` entry.
     Replicas,
     /// A patch file that is missing or lies outside of the repository.
     PatchesOutsideTree,
@@ -57,20 +57,20 @@ impl fmt::Display for Feature {
 /// One reason for which a kustomization is not rendered.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Issue {
-    /// Where it is.
+    /// The location of the cause.
     pub at: Location,
-    /// What stands in the way.
+    /// The feature involved.
     pub feature: Feature,
-    /// Who can change that.
+    /// Who can fix it.
     pub actor: Actor,
-    /// What happened, for a person.
+    /// Description of the problem.
     pub message: String,
-    /// What to do next, for that person.
+    /// How to fix it.
     pub remedy: String,
 }
 
 impl Issue {
-    /// Makes an issue that whoever edits the files can settle.
+    /// Creates an issue that can be fixed by editing the files.
     pub(crate) fn of_author(
         feature: Feature,
         at: Location,
@@ -107,10 +107,10 @@ impl fmt::Display for Issue {
     }
 }
 
-/// A build without a result.
+/// Why a build failed.
 #[derive(Debug, thiserror::Error)]
 pub enum BuildError {
-    /// The files are not rendered, and every reason that was found; there is at least one.
+    /// The files cannot be rendered. Contains every issue found, at least one.
     #[error("the kustomization is not rendered: {}", listed(.0))]
     Refused(Vec<Issue>),
     /// A file could not be read; the next try may succeed.

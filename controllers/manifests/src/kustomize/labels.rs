@@ -1,4 +1,4 @@
-//! `labels:` and `commonLabels:`.
+//! The `labels:` and `commonLabels:` transformers.
 
 use super::field_spec::{FieldSpec, WrongShape};
 use super::node::{FileId, Site, Supplier};
@@ -9,11 +9,11 @@ use super::parse::Pairs;
 /// Which labels of an object are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reach {
-    /// Those of its metadata.
+    /// Metadata labels only.
     Metadata,
-    /// Those of what it makes objects from, too.
+    /// Also the labels of templates.
     Templates,
-    /// Those that it selects by, too.
+    /// Also selectors.
     Selectors,
 }
 
@@ -56,7 +56,7 @@ const TEMPLATES: [FieldSpec; 9] = [
     ),
 ];
 
-/// Where it writes what objects select by: some selectors are made, others only extended.
+/// Where it writes selectors: some are created, others only extended.
 const SELECTORS: [FieldSpec; 12] = [
     FieldSpec::made("", "v1", "Service", "spec/selector"),
     FieldSpec::made("", "v1", "ReplicationController", "spec/selector"),

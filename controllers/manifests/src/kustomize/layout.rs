@@ -1,4 +1,4 @@
-//! What shape a folder has, by the kustomizations in it.
+//! Determines the layout of a folder from the kustomizations in it.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,8 @@ use super::path::spell_folder;
 
 pub use model::{Layout, LayoutMode, RenderRoot};
 
-/// Says which kustomization governs the new documents of a folder. `graph` holds every kustomization in it.
+/// Determines which kustomization receives the new documents of a folder. `graph` must contain every kustomization in
+/// it.
 pub fn layout(graph: &Graph, folder: &FolderPath) -> Layout {
     let roots = graph.roots(folder);
     match roots.as_slice() {
@@ -25,7 +26,7 @@ pub fn layout(graph: &Graph, folder: &FolderPath) -> Layout {
     }
 }
 
-/// Spells a folder in another one.
+/// Returns the path of a folder relative to another.
 fn below(folder: &FolderPath, root: &FolderPath) -> String {
     let path = root.as_repo_path().and_then(|root| folder.strip(root));
     path.unwrap_or(".").to_owned()
@@ -74,7 +75,7 @@ fn spelled(reader: &Reader, at: u32, resource: &Resource) -> Option<String> {
     let entry = entries.find(|entry| entry.at == at)?.value.as_str();
     match resource {
         Resource::Folder(_) => Some(entry.to_owned()),
-        // A file may be spelled with a slash behind it, and its directory is what stands before its name.
+        // A file path may have a trailing slash; its directory is the part before its name.
         Resource::File(path) => entry
             .trim_end_matches('/')
             .strip_suffix(path.file_name())

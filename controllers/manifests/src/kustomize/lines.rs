@@ -1,6 +1,6 @@
-//! Lines of a text that is asked about in any order.
+//! Line index for random-access lookups of byte offsets.
 
-/// Where the lines of a text start.
+/// The start offsets of the lines of a text.
 #[derive(Debug, Clone)]
 pub(crate) struct LineIndex(Vec<u32>);
 
@@ -16,7 +16,7 @@ impl LineIndex {
     }
 }
 
-/// Returns a place in a text as it is kept.
+/// Converts an offset to its stored form.
 pub(crate) fn offset(at: usize) -> u32 {
     u32::try_from(at).unwrap_or(u32::MAX)
 }

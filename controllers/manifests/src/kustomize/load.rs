@@ -1,4 +1,4 @@
-//! Files of one commit for one build, and the record of what was looked at.
+//! Loads the files of one commit for one build, and records which paths were accessed.
 
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, HashMap};
@@ -18,12 +18,12 @@ use super::parse::{Kustomization, parse};
 use super::read::{Purpose, manifests};
 use crate::encoding::{Utf16, as_utf8};
 
-/// What a build looked at, and what was there. A build of another commit in which the same is there gives the same
-/// result.
+/// The paths that a build accessed and what it found there. Another commit with the same entries at these paths builds
+/// to the same result.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reads(BTreeMap<RepoPath, Seen>);
 
-/// What is at a path.
+/// The kind of entry at a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Seen {
     Nothing,
@@ -34,12 +34,12 @@ pub(crate) enum Seen {
 }
 
 impl Reads {
-    /// Says whether a build of these files would look at the same.
+    /// Whether this tree has the same entries at all recorded paths.
     pub fn hold_for(&self, files: &Files) -> bool {
         self.0.iter().all(|(path, seen)| see(files, path) == *seen)
     }
 
-    /// Returns every path that was looked at, also those where nothing is.
+    /// Returns every accessed path, including those that do not exist.
     pub fn paths(&self) -> impl Iterator<Item = &RepoPath> {
         self.0.keys()
     }
@@ -77,7 +77,7 @@ pub(crate) struct Loader<'a> {
     cache: &'a mut Cache,
     texts: HashMap<FileId, OnceCell<Arc<[u8]>>>,
     reads: Reads,
-    /// Why a text could not be read that was asked for where nothing can fail.
+    /// A read error deferred from a call that cannot fail.
     failure: Cell<Option<ReadError>>,
 }
 
@@ -92,7 +92,7 @@ impl<'a> Loader<'a> {
         }
     }
 
-    /// Returns the number that a file has.
+    /// Returns the id of a file.
     pub(crate) fn id(&mut self, path: &RepoPath) -> FileId {
         let id = self.cache.id(path);
         self.texts.entry(id).or_default();
@@ -113,8 +113,7 @@ impl<'a> Loader<'a> {
         seen
     }
 
-    /// Returns the first folder on the way to a path that is no folder but a link or a submodule, or the path
-    /// itself where it is one.
+    /// Returns the first component of a path that is a symbolic link or a submodule, including the path itself.
     pub(crate) fn opaque(&mut self, path: &RepoPath) -> Option<RepoPath> {
         let text = path.as_str();
         let ends = text.match_indices('/').map(|(at, _)| at);
@@ -125,7 +124,7 @@ impl<'a> Loader<'a> {
         ways.into_iter().find(|way| self.see(way) == Seen::Opaque)
     }
 
-    /// Returns the content of a file; `None` where it is none, or larger than what is ever read.
+    /// Returns the content of a file; `None` if it is not a file or exceeds the size limit.
     pub(crate) fn bytes(&mut self, path: &RepoPath) -> Result<Option<Arc<[u8]>>, ReadError> {
         let Seen::File(content) = self.see(path) else {
             return Ok(None);
@@ -144,7 +143,7 @@ impl<'a> Loader<'a> {
         })
     }
 
-    /// Returns what the documents of a file mean.
+    /// Returns the parsed documents of a file.
     pub(crate) fn manifests(
         &mut self,
         path: &RepoPath,
@@ -172,7 +171,7 @@ impl<'a> Loader<'a> {
         })
     }
 
-    /// Returns what a kustomization file says; `None` where it cannot be read.
+    /// Returns a parsed kustomization file; `None` if it cannot be read.
     pub(crate) fn kustomization(
         &mut self,
         path: &RepoPath,
@@ -202,7 +201,7 @@ impl<'a> Loader<'a> {
         offset(breaks) + 1
     }
 
-    /// Returns the text of a file, which is read where it was not; empty where that fails.
+    /// Returns the text of a file, loading it if necessary; empty if that fails.
     fn text(&self, file: FileId) -> &[u8] {
         let Some(text) = self.texts.get(&file) else {
             return &[];
@@ -226,7 +225,7 @@ impl<'a> Loader<'a> {
         })
     }
 
-    /// Returns why a text could not be read, where one could not.
+    /// Returns the deferred read error, if any.
     pub(crate) fn check(&self) -> Result<(), ReadError> {
         self.failure.take().map_or(Ok(()), Err)
     }
@@ -236,7 +235,7 @@ impl<'a> Loader<'a> {
         folder.join(name).ok()
     }
 
-    /// Gives up the files and the record.
+    /// Consumes the loader and returns its files and recorded reads.
     pub(crate) fn finish(self) -> (Vec<RepoPath>, Reads) {
         (self.cache.paths().to_vec(), self.reads)
     }

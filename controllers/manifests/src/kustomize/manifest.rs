@@ -1,4 +1,4 @@
-//! The objects of a file of manifests, and why there are none.
+//! The objects of a manifest file, and the errors that prevent reading them.
 
 use std::collections::VecDeque;
 
@@ -17,22 +17,22 @@ pub(crate) struct Manifest {
     pub(crate) item: Option<u32>,
     /// Its line.
     pub(crate) line: u32,
-    /// What it says.
+    /// Its content.
     pub(crate) node: Node,
 }
 
-/// What the documents of a file mean.
+/// The parsed documents of a file.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Manifests {
     /// The objects.
     pub(crate) list: Vec<Manifest>,
-    /// Nulls that are written as nothing between braces or brackets. Kustomize writes them as empty texts.
+    /// Implicit nulls in flow collections. Kustomize writes them as empty strings.
     pub(crate) empties: Vec<Site>,
     /// The operations, if it is a JSON 6902 patch; it has no objects then.
     pub(crate) operations: Vec<super::operations::Operation>,
 }
 
-/// Something that kustomize would not read, or not as it looks.
+/// Input that kustomize would reject or misread.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Unreadable {
     pub(crate) line: u32,
@@ -47,7 +47,7 @@ pub(crate) fn unreadable_manifests(path: &RepoPath, problem: Unreadable) -> Issu
         Feature::RenderFailed,
         location(path, problem.line, field),
         format!(
-            "kustomize does not read the file as it looks: {}",
+            "kustomize would reject or misread the file: {}",
             problem.message
         ),
         "repair the file",
@@ -57,7 +57,7 @@ pub(crate) fn unreadable_manifests(path: &RepoPath, problem: Unreadable) -> Issu
 /// Reports a file of manifests that is too large.
 pub(crate) fn too_large(path: &RepoPath) -> Issue {
     let at = location(path, 1, None);
-    let message = "the file is larger than what is read";
+    let message = "the file exceeds the size limit";
     Issue::of_author(Feature::RenderFailed, at, message, "split the file")
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn whole(message: &str) -> Unreadable {
     }
 }
 
-/// Replaces lists of objects by their items, which come behind everything else, and drops what is empty.
+/// Expands `List` objects into their items, which go last, and drops empty documents.
 pub(crate) fn take_apart(
     mut found: VecDeque<(u32, Option<u32>, u32, Node)>,
 ) -> Result<Vec<Manifest>, Unreadable> {
@@ -87,7 +87,7 @@ pub(crate) fn take_apart(
                 }
                 Some(Content::Scalar(Value::Null)) | None => {}
                 Some(Content::Scalar(_) | Content::Mapping(_)) => {
-                    return Err(lacking(line, "items", "the items of a list are no list"));
+                    return Err(lacking(line, "items", "the items field of a List is not a list"));
                 }
             }
             continue;
@@ -124,13 +124,13 @@ fn lacking(line: u32, field: &'static str, message: &str) -> Unreadable {
     }
 }
 
-/// Checks that an object says what it is, in words that kustomize and its readers understand alike.
+/// Checks that an object has an identity that kustomize and its consumers read alike.
 fn check_identity(node: &Node, line: u32) -> Result<(), Unreadable> {
     if node.fields().is_none() {
         return Err(Unreadable {
             line,
             field: None,
-            message: "the document is no Kubernetes object".to_owned(),
+            message: "the document is not a Kubernetes object".to_owned(),
         });
     }
     let text = |node: Option<&Node>| -> Option<String> { Some(node?.as_str()?.to_owned()) };
@@ -141,19 +141,19 @@ fn check_identity(node: &Node, line: u32) -> Result<(), Unreadable> {
     };
     for field in ["apiVersion", "kind", "metadata.name"] {
         if text(of(field)).is_none_or(|text| text.is_empty()) {
-            let message = format!("the document has no {field} that is a text");
+            let message = format!("the document's {field} is missing or not a string");
             return Err(lacking(line, field, &message));
         }
     }
     let namespace = metadata("namespace");
     if namespace.is_some_and(|namespace| !namespace.is_null() && namespace.as_str().is_none()) {
-        let message = "the namespace of the document is no text";
+        let message = "the namespace of the document is not a string";
         return Err(lacking(line, "metadata.namespace", message));
     }
-    // Kustomize keeps what an object was called in a list with commas between.
+    // Kustomize stores an object's previous names in a comma-separated list.
     for field in ["kind", "metadata.name", "metadata.namespace"] {
         if text(of(field)).is_some_and(|text| text.contains(',')) {
-            return Err(lacking(line, field, &format!("a comma stands in {field}")));
+            return Err(lacking(line, field, &format!("{field} contains a comma")));
         }
     }
     check_annotations(metadata("annotations"), line)
@@ -165,19 +165,19 @@ fn check_annotations(annotations: Option<&Node>, line: u32) -> Result<(), Unread
     };
     let field = "metadata.annotations";
     let Some(annotations) = annotations.fields() else {
-        let message = "the annotations of the document are no mapping";
+        let message = "the annotations of the document are not a mapping";
         return Err(lacking(line, field, message));
     };
     match annotations.keys().find(|key| is_internal(key)) {
         Some(key) => {
-            let message = format!("the annotation {key} belongs to kustomize's own bookkeeping");
+            let message = format!("the annotation {key} is reserved for kustomize's internal use");
             Err(lacking(line, field, &message))
         }
         None => Ok(()),
     }
 }
 
-/// Says whether kustomize would take the annotation for a note of its own.
+/// Whether kustomize uses the annotation internally.
 fn is_internal(annotation: &str) -> bool {
     annotation.starts_with("internal.config.kubernetes.io/")
 }

@@ -1,18 +1,15 @@
-//! Kustomize folders, rendered in process, with the input that supplied every value.
+//! Renders kustomize folders in process and tracks the input that supplied every value.
 //!
-//! A build is a pure function over the files of one commit: it reads nothing else, starts no program and fetches
-//! nothing. What kustomize cannot build is an error here too, and what is not modelled is refused by its name
-//! rather than rendered in part. Nothing here writes: a change is new bytes. The model is
-//! kustomize 5.8.1.
+//! A build is a pure function of the files of one commit: it reads nothing else, starts no process and fetches nothing.
+//! Whatever kustomize cannot build is an error here too, and unsupported features are refused by name rather than
+//! partly rendered. Nothing here writes: changes are returned as new bytes. The model is kustomize 5.8.1.
 //!
-//! Reading order: [`node`] (what a render is made of) and `object`; `issue`; [`parse`] (a kustomization as a value);
-//! `path`, `cache`, `load`, `overlay`, `graph` and `survey` (which reads what); `manifest`, `scalar`, `folded` and `read`
-//! (manifests as kustomize reads them); `build`
-//! (the order of things) and what it calls: `generate` with [`generator`] (objects that are made of files), `patches`
-//! with [`merge`] (an object and a patch), `namespace`, `labels`, `annotations`, `replicas`, `images`,
-//! `references` and `referrers`; [`supplier`] (the line that gives a value); [`mod@change`] (which inputs say what, for
-//! objects to be otherwise); [`register`] (which files are listed), [`remove`] (objects without a document of their
-//! own go) and `layout` (which kustomization governs a folder).
+//! Reading order: [`node`] (rendered values) and `object`; `issue`; [`parse`] (kustomization files); `path`, `cache`,
+//! `load`, `overlay`, `graph` and `survey` (loading and references); `manifest`, `scalar`, `folded` and `read` (parsing
+//! manifests); `build` (the order of steps) and what it calls: `generate` with [`generator`], `patches` with [`merge`],
+//! `namespace`, `labels`, `annotations`, `replicas`, `images`, `references` and `referrers`; [`supplier`] (the line
+//! that supplies a value); [`mod@change`] (editing inputs); [`register`] (listing files), [`remove`] (deleting
+//! generated and inherited objects) and `layout` (which kustomization receives new documents).
 
 pub mod change;
 pub mod generator;
@@ -79,33 +76,32 @@ use issue::location;
 use load::Loader;
 use node::Node;
 
-/// What a folder builds to.
+/// The output of a build.
 #[derive(Debug, Clone)]
 pub struct Render {
-    /// The files that sites and origins name by number.
+    /// The file paths, indexed by the file ids in sites and origins.
     pub files: Vec<RepoPath>,
     /// The objects, in the order in which they were read and generated.
     pub objects: Vec<Rendered>,
-    /// What was looked at.
+    /// The paths that the build accessed.
     pub reads: Reads,
 }
 
 /// An object of a render.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Rendered {
-    /// Where it came from.
+    /// The document or generator entry that produced it.
     pub origin: Origin,
-    /// What it says.
+    /// Its content.
     pub node: Node,
-    /// What it was called before each change of namespaces, the first one first.
+    /// Its id before each namespace change, oldest first.
     pub previous: Vec<Id>,
-    /// What it is called now.
+    /// The current id.
     pub id: Id,
 }
 
 impl Render {
-    /// Returns the document that an object was made of: its file, and its position there. An object that a generator
-    /// makes has none.
+    /// Returns the file and index of the object's source document. A generated object has none.
     pub(crate) fn position(&self, object: &Rendered) -> Option<(&RepoPath, Position)> {
         let path = self.source(object).filter(|_| !object.origin.generated)?;
         Some((path, object.origin.position()))
@@ -120,7 +116,7 @@ impl Render {
 }
 
 impl Rendered {
-    /// Names it in messages.
+    /// Returns its name for messages.
     pub(crate) fn title(&self) -> String {
         match self.namespace() {
             Some(namespace) => format!("{} {namespace}/{}", self.id.kind, self.id.name),
@@ -128,19 +124,19 @@ impl Rendered {
         }
     }
 
-    /// Returns what its document or generator called it.
+    /// Returns its original id, from its document or generator.
     pub fn first(&self) -> &Id {
         self.previous.first().unwrap_or(&self.id)
     }
 
-    /// Returns the namespace that the object names, where it names one.
+    /// Returns `metadata.namespace`, if set.
     pub fn namespace(&self) -> Option<&str> {
         let namespace = self.node.get("metadata")?.get("namespace")?.as_str()?;
         (!namespace.is_empty()).then_some(namespace)
     }
 }
 
-/// Returns the file that a kustomization of a folder is written to where there is none.
+/// Returns the path at which a folder's kustomization is created.
 pub fn file_in(folder: &FolderPath) -> RepoPath {
     build::fallback(folder)
 }
@@ -154,7 +150,7 @@ pub fn build(tree: FileTree<'_>, root: &FolderPath) -> Result<Render, BuildError
     build_with(tree, root, &mut Cache::default())
 }
 
-/// Builds the kustomization of a folder, and parses only what was not parsed before.
+/// Builds the kustomization of a folder, reusing cached files.
 ///
 /// # Errors
 /// Returns why there is no result, as [`build()`] does.
@@ -163,7 +159,7 @@ pub fn build_with(
     root: &FolderPath,
     cache: &mut Cache,
 ) -> Result<Render, BuildError> {
-    // What nobody thought of must not take the process down (GA-1).
+    // A panic in the build must not take the process down.
     catch_unwind(AssertUnwindSafe(|| build_unguarded(tree, root, cache)))
         .unwrap_or_else(|_| Err(gave_up(root).into()))
 }
@@ -204,9 +200,9 @@ fn build_unguarded(
 
 fn gave_up(root: &FolderPath) -> Issue {
     let at = location(&build::fallback(root), 1, None);
-    let message = "the build gave up on something that nobody thought of";
+    let message = "internal error in the kustomize build";
     Issue {
         actor: Actor::Nobody,
-        ..Issue::of_author(Feature::RenderFailed, at, message, "report the folder")
+        ..Issue::of_author(Feature::RenderFailed, at, message, "please report it as a bug, with the folder's files")
     }
 }

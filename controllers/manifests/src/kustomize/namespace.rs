@@ -1,4 +1,4 @@
-//! `namespace:`.
+//! The `namespace:` transformer.
 
 use serde_json::Value;
 
@@ -6,8 +6,8 @@ use super::field_spec::{FieldSpec, Make, WrongShape};
 use super::node::{Content, Node, Supplier};
 use super::object::{Object, Step, Trail};
 
-/// The kinds that kustomize 5.8.1 knows to live in no namespace. The list is frozen with its release: kinds that
-/// came later get a namespace that they must not have.
+/// The kinds that kustomize 5.8.1 knows to be cluster-scoped. The list is frozen at that release: newer cluster-scoped
+/// kinds wrongly get a namespace.
 const CLUSTER_SCOPED: [(&str, &str); 36] = [
     (
         "admissionregistration.k8s.io/v1",
@@ -62,7 +62,7 @@ const CLUSTER_SCOPED: [(&str, &str); 36] = [
     ("v1", "PersistentVolume"),
 ];
 
-/// Says whether kustomize knows that objects of a kind live in no namespace.
+/// Whether kustomize knows that a kind is cluster-scoped.
 pub(crate) fn is_cluster_scoped(api_version: &str, kind: &str) -> bool {
     let is_this = |known: &(&str, &str)| *known == (api_version, kind);
     CLUSTER_SCOPED.iter().any(is_this)
@@ -101,7 +101,7 @@ const FIELDS: [FieldSpec; 3] = [
     },
 ];
 
-/// Puts an object into a namespace. What it was known by before is kept.
+/// Sets the namespace of an object and records its previous id.
 pub(crate) fn relocate(
     object: &mut Object,
     namespace: &str,
@@ -113,7 +113,7 @@ pub(crate) fn relocate(
             *node = Node::scalar(namespace, supplier.clone());
             Ok(())
         }
-        Content::Sequence(_) | Content::Mapping(_) => Err(WrongShape::at(trail, "a text")),
+        Content::Sequence(_) | Content::Mapping(_) => Err(WrongShape::at(trail, "a string")),
     };
     let make = Make::Scalar(supplier);
     if !object.is_cluster_scoped() {
@@ -159,7 +159,7 @@ fn subjects(node: &mut Node, namespace: &str, supplier: &Supplier) -> Result<(),
             let item = Step::Item(index);
             return Err(WrongShape::of(
                 &[way, vec![item]].concat(),
-                "a text as namespace",
+                "a string as namespace",
             ));
         }
         let value = Node::scalar(Value::from(namespace), supplier.clone());

@@ -1,24 +1,23 @@
-//! Rendered values in which everything knows what supplied it (E2).
+//! Rendered values, each annotated with its supplier.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
 
-/// A file of a render, by its position among the files that were read.
+/// Index of a file among those that a render read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileId(pub u32);
 
-/// A place in an input: the value that starts at a byte of a file.
+/// The position of a value in an input file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Site {
-    /// The file.
     pub file: FileId,
     /// Where the value starts, in bytes from the start of the file.
     pub at: u32,
 }
 
-/// What gave a rendered value its content: the input that has to change for the value to change.
+/// The input that supplied a rendered value, and that must be edited to change it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Supplier {
     /// A value of a document among the resources.
@@ -43,11 +42,11 @@ pub enum Supplier {
     Content(FileId),
     /// Another field of a generator's entry, as its name.
     Entry(Site),
-    /// Nothing that an author wrote: kustomize itself put it there.
+    /// Added by kustomize itself.
     Synthesised,
 }
 
-/// Who supplied the parts of an image reference.
+/// The suppliers of the parts of an image reference.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ImageParts {
     /// The name: `newName` of an entry, or what the reference was before.
@@ -58,7 +57,7 @@ pub struct ImageParts {
     pub digest: Option<ImagePart>,
 }
 
-/// Who supplied one part of an image reference.
+/// The supplier of one part of an image reference.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ImagePart {
     /// A key of an `images:` entry; the place is its value.
@@ -70,13 +69,13 @@ pub enum ImagePart {
 /// A rendered value.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Node {
-    /// What supplied it. For a mapping or a list, what it was first read from.
+    /// Its supplier. For a mapping or list, the input that it was first read from.
     pub supplier: Supplier,
-    /// What it says.
+    /// Its content.
     pub content: Content,
 }
 
-/// What a rendered value says.
+/// The content of a rendered value.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Content {
     /// A string, number, boolean or null, as Kubernetes reads it.
@@ -88,7 +87,7 @@ pub enum Content {
 }
 
 impl Node {
-    /// Makes a scalar.
+    /// Creates a scalar node.
     pub fn scalar(value: impl Into<Value>, supplier: Supplier) -> Self {
         Self {
             supplier,
@@ -96,7 +95,7 @@ impl Node {
         }
     }
 
-    /// Makes an empty mapping.
+    /// Creates an empty mapping node.
     pub fn mapping(supplier: Supplier) -> Self {
         Self {
             supplier,
@@ -109,7 +108,7 @@ impl Node {
         matches!(self.content, Content::Scalar(Value::Null))
     }
 
-    /// Returns the fields, where the value is a mapping.
+    /// Returns the fields, if this is a mapping.
     pub fn fields(&self) -> Option<&BTreeMap<String, Self>> {
         match &self.content {
             Content::Mapping(fields) => Some(fields),
@@ -117,7 +116,7 @@ impl Node {
         }
     }
 
-    /// Returns the fields to change, where the value is a mapping.
+    /// Returns the fields mutably, if this is a mapping.
     pub fn fields_mut(&mut self) -> Option<&mut BTreeMap<String, Self>> {
         match &mut self.content {
             Content::Mapping(fields) => Some(fields),
@@ -125,7 +124,7 @@ impl Node {
         }
     }
 
-    /// Returns the items, where the value is a list.
+    /// Returns the items, if this is a list.
     pub fn items(&self) -> Option<&[Self]> {
         match &self.content {
             Content::Sequence(items) => Some(items),
@@ -133,12 +132,12 @@ impl Node {
         }
     }
 
-    /// Returns the field of a mapping to change, where there is one.
+    /// Returns a field of a mapping mutably, if it exists.
     pub fn get_mut(&mut self, key: &str) -> Option<&mut Self> {
         self.fields_mut()?.get_mut(key)
     }
 
-    /// Returns what the value says, without what supplied it.
+    /// Converts to a plain value, dropping the suppliers.
     pub fn to_value(&self) -> Value {
         match &self.content {
             Content::Scalar(value) => value.clone(),
@@ -154,7 +153,7 @@ impl Node {
         }
     }
 
-    /// Returns the field of a mapping, where there is one.
+    /// Returns a field of a mapping, if it exists.
     pub fn get(&self, key: &str) -> Option<&Self> {
         match &self.content {
             Content::Mapping(fields) => fields.get(key),
@@ -162,7 +161,7 @@ impl Node {
         }
     }
 
-    /// Returns the text, where the value is one.
+    /// Returns the string, if this is one.
     pub fn as_str(&self) -> Option<&str> {
         match &self.content {
             Content::Scalar(value) => value.as_str(),

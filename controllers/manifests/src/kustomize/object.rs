@@ -1,24 +1,21 @@
-//! An object on its way through a build, and what it is known by.
+//! Objects during a build, and their identities.
 
 use super::node::{FileId, Node};
 
-/// What kustomize knows an object by, at one moment of a build.
+/// Kustomize's identity of an object at one stage of a build.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Id {
     /// The API group, empty for the core one.
     pub group: String,
-    /// The version.
     pub version: String,
-    /// The kind.
     pub kind: String,
-    /// The name.
     pub name: String,
-    /// Where it lives, as far as kustomize knows.
+    /// The effective namespace of an object, as kustomize sees it.
     pub namespace: Home,
 }
 
 impl Id {
-    /// Returns what an object or a patch is known by.
+    /// Returns the id of an object or patch.
     pub(crate) fn of(node: &Node) -> Self {
         let metadata = |key: &str| text(node.get("metadata").and_then(|it| it.get(key)));
         let (api_version, kind) = (text(node.get("apiVersion")), text(node.get("kind")));
@@ -38,7 +35,7 @@ impl Id {
 }
 
 impl Id {
-    /// Says whether another object is called the same, wherever it lives.
+    /// Whether two ids are equal apart from the namespace.
     pub(crate) fn is_alike(&self, other: &Self) -> bool {
         let name = |id: &Self| {
             let Self {
@@ -54,20 +51,20 @@ impl Id {
     }
 }
 
-/// Where an object lives that names no namespace.
+/// The namespace of an object that specifies none.
 const DEFAULT_NAMESPACE: &str = "default";
 
-/// Where an object lives, as far as kustomize knows.
+/// The effective namespace of an object, as kustomize sees it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Home {
     /// In a namespace; an object without one is taken to live in `default`.
     Namespace(String),
-    /// In none, because its kind lives in none.
+    /// Cluster-scoped.
     Cluster,
 }
 
 impl Home {
-    /// Returns where an object lives that names a namespace, or an empty one.
+    /// Returns the effective namespace for a possibly empty `metadata.namespace`.
     pub(crate) fn named(namespace: &str) -> Self {
         let namespace = match namespace {
             "" => DEFAULT_NAMESPACE,
@@ -94,7 +91,7 @@ impl Home {
     }
 }
 
-/// Where an object came from.
+/// The document or generator entry that produced an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Origin {
     /// The file: of the document, or the kustomization of a generator's entry.
@@ -118,23 +115,23 @@ impl Origin {
     }
 }
 
-/// An object on its way through a build.
+/// An object during a build.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Object {
     pub(crate) node: Node,
     pub(crate) origin: Origin,
     /// The line where its document or entry starts.
     pub(crate) line: u32,
-    /// What it was known by before each change of namespaces, the first one first.
+    /// Its id before each namespace change, oldest first.
     pub(crate) previous: Vec<Id>,
     /// Fields that change together from now on, because kustomize wrote one value to all of them.
     pub(crate) ties: Vec<Vec<Way>>,
 }
 
-/// A way to a value in an object.
+/// Path to a value in an object.
 pub(crate) type Way = Vec<Step>;
 
-/// What an object is.
+/// The API type of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TypeOf<'o> {
     pub(crate) group: &'o str,
@@ -142,7 +139,7 @@ pub(crate) struct TypeOf<'o> {
     pub(crate) kind: &'o str,
 }
 
-/// One step of a way.
+/// One segment of a path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Step {
     /// Into the field of a mapping.
@@ -151,7 +148,7 @@ pub(crate) enum Step {
     Item(usize),
 }
 
-/// The way to a value while somebody walks it: nothing is copied until it is kept.
+/// A borrowed path used during traversal; nothing is copied until it is stored.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Trail<'t> {
     /// The object itself.
@@ -163,7 +160,7 @@ pub(crate) enum Trail<'t> {
 }
 
 impl Trail<'_> {
-    /// Returns the way to keep.
+    /// Returns the owned path.
     pub(crate) fn way(&self) -> Way {
         match self {
             Self::Start => Way::new(),
@@ -226,12 +223,12 @@ impl Object {
         }
     }
 
-    /// Says whether its kind lives in no namespace and kustomize knows that.
+    /// Whether kustomize knows that its kind is cluster-scoped.
     pub(crate) fn is_cluster_scoped(&self) -> bool {
         super::namespace::is_cluster_scoped(self.api_version(), self.kind())
     }
 
-    /// Returns where it lives now, as expressions see it.
+    /// Returns its current namespace, as patch targets match it.
     pub(crate) fn home(&self) -> &str {
         match self.namespace() {
             _ if self.is_cluster_scoped() => Home::Cluster.as_str(),
@@ -240,12 +237,12 @@ impl Object {
         }
     }
 
-    /// Returns what it is known by now.
+    /// The current id.
     pub(crate) fn id(&self) -> Id {
         Id::of(&self.node)
     }
 
-    /// Names it in messages.
+    /// Returns its name for messages.
     pub(crate) fn title(&self) -> String {
         match self.namespace() {
             "" => format!("{} {}", self.kind(), self.name()),
@@ -258,7 +255,7 @@ fn text(node: Option<&Node>) -> &str {
     node.and_then(Node::as_str).unwrap_or_default()
 }
 
-/// Takes group and version of an `apiVersion` apart.
+/// Splits an `apiVersion` into group and version.
 pub(crate) fn group_version(api_version: &str) -> (&str, &str) {
     api_version.split_once('/').unwrap_or(("", api_version))
 }

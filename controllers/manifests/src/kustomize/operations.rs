@@ -118,7 +118,7 @@ impl Operation {
             Some("test") => Action::Test(value()?),
             Some("move") => Action::Move(from()?),
             Some("copy") => Action::Copy(from()?),
-            _ => return Err("an op is none of add, replace, remove, test, move and copy"),
+            _ => return Err("op must be one of add, replace, remove, test, move and copy"),
         };
         let path = pointer("path").ok_or("an operation has no path that names a field")?;
         Ok(Self { line, path, action })

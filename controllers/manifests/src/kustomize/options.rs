@@ -1,4 +1,4 @@
-//! What a target allows to be written in a kustomize folder, beyond documents and entries.
+//! A target's settings for writing to kustomize folders, beyond editing documents and entries.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ pub struct WriteOptions {
     pub edit_shared_files: bool,
 }
 
-/// How far live changes may go into patches.
+/// Whether live changes may edit or create patches.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PatchMode {
     /// A value that a patch supplies is refused.

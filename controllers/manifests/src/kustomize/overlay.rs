@@ -1,4 +1,4 @@
-//! The files of a commit with some of them replaced and some gone, to be built before anything is written.
+//! An in-memory tree with pending changes over a commit, for building before anything is written.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use model::files::{Content, ReadError};
 use model::{ContentId, Contents, FileEntry, FileTree, Files, RepoPath};
 use sha2::{Digest, Sha256};
 
-/// Files over those of a commit. What holds the same in both is shared.
+/// Changed files over those of a commit. Unchanged entries are shared.
 pub(crate) struct Overlay<'t> {
     files: Files,
     contents: BTreeMap<ContentId, Arc<[u8]>>,
@@ -15,7 +15,7 @@ pub(crate) struct Overlay<'t> {
 }
 
 impl<'t> Overlay<'t> {
-    /// Lays files over others: each holds these bytes, or is gone.
+    /// Applies changes to a tree: each file gets new content or is deleted.
     pub(crate) fn new(below: FileTree<'t>, changed: &BTreeMap<RepoPath, Option<Vec<u8>>>) -> Self {
         let mut overlay = Self {
             files: below.files.clone(),

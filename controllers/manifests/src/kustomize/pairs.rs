@@ -1,7 +1,6 @@
-//! Labels and annotations that a kustomization adds: one text at several places of an object.
+//! Sets a label or annotation at several fields of an object.
 //!
-//! What kustomize adds at several places of one object in one go stays tied together: when one of those places is
-//! overwritten later, all of them are.
+//! Kustomize aliases the values that it adds in one step: overwriting one of them later changes all of them.
 
 use serde_json::Value;
 
@@ -48,7 +47,7 @@ pub(crate) fn set(
     Ok(())
 }
 
-/// Gives everything that is tied to a place what stands there now.
+/// Copies the value at a path to all its aliases.
 pub(crate) fn follow(object: &mut Object, way: &Way) {
     let tied: Vec<Way> = object
         .ties

@@ -1,4 +1,4 @@
-//! `patches:`: which objects a patch is for (B3). What it makes of them is [`merge`]'s affair.
+//! Selects the objects that each patch applies to. [`merge`] does the merging.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -40,7 +40,7 @@ pub(crate) fn patch(
     Ok(objects.into_iter().flatten().collect())
 }
 
-/// The objects by everything that they were ever known by.
+/// The objects by all their current and previous ids.
 struct Known(HashMap<Id, Vec<usize>>);
 
 impl Known {
@@ -73,7 +73,7 @@ fn by_identity(
             return Err(refused(
                 &patch.path,
                 manifest.line,
-                "a patch follows one that takes an object away, which crashes some releases of kustomize",
+                "a patch follows one that deletes an object, which crashes some releases of kustomize",
                 "give each patch a file of its own",
             ));
         }
@@ -86,10 +86,10 @@ fn by_identity(
                 &patch.path,
                 manifest.line,
                 &format!(
-                    "the patch is for {title} in {:?}, which is not one object",
+                    "the patch for {title} in {:?} does not match exactly one object",
                     id.namespace.as_str()
                 ),
-                "name the object as it is before this kustomization changes its namespace, or take the patch out",
+                "name the object as it is before this kustomization changes its namespace, or remove the patch",
             ));
         };
         // Kustomize applies the deprecated list as it applies a patch with a target.
@@ -115,7 +115,7 @@ fn with_target(
             return Err(refused(
                 &patch.path,
                 second.line,
-                "the file holds several patches, and kustomize takes only one with a target",
+                "the file contains several patches, but kustomize accepts only one when a target is set",
                 "give each patch a file of its own",
             ));
         }
@@ -123,7 +123,7 @@ fn with_target(
     let texts = as_texts(&manifest.node, loader);
     for slot in objects {
         if slot.as_ref().is_some_and(|object| target.selects(object)) {
-            // Such a patch is read as one of the version that it lies over, whatever its own.
+            // Such a patch takes the API version of the object, whatever its own.
             apply(slot, patch, manifest, &of_version(&texts, slot), loader)?;
         }
     }
@@ -170,7 +170,7 @@ impl Target {
     }
 }
 
-/// Merges a patch into an object, and takes it away where the patch says so.
+/// Merges a patch into an object, or deletes the object if the patch says so.
 fn apply(
     slot: &mut Option<Object>,
     patch: &PatchFile,
@@ -199,11 +199,11 @@ fn apply(
     }
 }
 
-/// A place of an object that changes together with others.
+/// A field that is aliased to others.
 struct LinkedField {
     way: Way,
-    /// What supplied each mapping and list on the way. A merge keeps that, also of a list element that it moves, so that
-    /// it tells whether what stands there later is still the same.
+    /// The supplier of each mapping and list on the path. A merge preserves these, even for a moved list element, so
+    /// they show whether a node is still the same.
     suppliers: Vec<Supplier>,
     node: Node,
 }
@@ -255,7 +255,7 @@ impl LinkedField {
     }
 }
 
-/// Lets what is tied together follow the last change.
+/// Propagates the last change to all aliases.
 fn restore(object: &mut Object, before: Vec<LinkedField>) {
     for tie in &mut object.ties {
         let moved = |way: &Way| {
@@ -282,8 +282,8 @@ fn restore(object: &mut Object, before: Vec<LinkedField>) {
     }
 }
 
-/// Makes labels and annotations of a patch texts, as kustomize does with one that has a target: a null takes nothing
-/// away then.
+/// Converts a patch's labels and annotations to strings, as kustomize does for a patch with a target: a null then
+/// deletes nothing.
 fn as_texts(patch: &Node, loader: &Loader<'_>) -> Node {
     let mut patch = patch.clone();
     for key in ["labels", "annotations"] {

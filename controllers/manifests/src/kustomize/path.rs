@@ -1,15 +1,15 @@
-//! Paths as kustomizations spell them (B11, B12): relative to the file that holds them, never out of the repository.
+//! Resolves paths in kustomizations: relative to the file that contains them, and never outside the repository.
 
 use model::{FolderPath, RepoPath};
 
-/// Where a spelled path leads.
+/// A resolved path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Destination {
     /// Into the repository.
     Path(RepoPath),
     /// To its root.
     Root,
-    /// Out of the repository, or to the root of a machine.
+    /// Outside the repository, or an absolute path.
     Outside,
     /// Nowhere: it is empty, or no file can have this name.
     Nowhere,
@@ -46,12 +46,12 @@ pub(crate) fn follow(from: &FolderPath, spelled: &str) -> Destination {
     RepoPath::new(parts.join("/")).map_or(Destination::Nowhere, Destination::Path)
 }
 
-/// Spells a path as it is reached from a folder.
+/// Returns a path relative to a folder.
 pub(crate) fn spell(from: &FolderPath, to: &RepoPath) -> String {
     spell_way(from, Some(to))
 }
 
-/// Spells a folder as it is reached from another one; `.` is that one itself.
+/// Returns a folder's path relative to another; `.` if they are the same.
 pub(crate) fn spell_folder(from: &FolderPath, to: &FolderPath) -> String {
     let spelled = spell_way(from, to.as_repo_path());
     if spelled.is_empty() {

@@ -1,8 +1,8 @@
-//! Manifests as kustomize reads them: YAML or JSON, aliases and merge keys written out, lists of objects taken
-//! apart, every value with its place.
+//! Parses manifests as kustomize does: YAML or JSON, with aliases, merge keys and `List` objects expanded, and the
+//! position of every value.
 //!
-//! What kustomize reads otherwise than a person would expect (a document it drops in silence, a key that becomes
-//! another one) is refused instead.
+//! Input that kustomize reads in a surprising way (a silently dropped document, a key that turns into another) is
+//! refused.
 
 use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -112,8 +112,8 @@ fn read(text: &str, source: Source, purpose: Purpose) -> Result<Manifests, Unrea
     })
 }
 
-/// Says whether kustomize writes a document as JSON and reads it again before it uses it: it does so with a list of
-/// objects, but for a plain one that has a file of its own.
+/// Whether kustomize round-trips a document through JSON. It does so for lists of objects, except a plain `List` that
+/// is alone in its file.
 fn is_rewritten(document: &Document, is_alone: bool) -> bool {
     let Kind::Mapping { entries, .. } = &document.root.kind else {
         return false;
@@ -128,7 +128,7 @@ fn is_rewritten(document: &Document, is_alone: bool) -> bool {
     is_list && !(is_alone && matches!(kind, Some("List" | "ResourceList")))
 }
 
-/// Where in an object a value stands, as far as it is read otherwise there.
+/// The position of a value in an object, where that affects parsing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ValuePosition {
     /// It is an object.
@@ -239,7 +239,7 @@ impl Reader<'_> {
         let rest = self.text[marker.end..].lines().next().unwrap_or_default();
         let rest = rest.trim();
         if index > 0 && !rest.is_empty() && !rest.starts_with('#') {
-            return Err(self.error(marker.start, "content in the line of a separator"));
+            return Err(self.error(marker.start, "content on the same line as a document separator"));
         }
         Ok(())
     }
@@ -250,14 +250,14 @@ impl Reader<'_> {
         let anchor = node.anchor;
         let tag = match &node.properties {
             Some(properties) if node.tagged => Tag::read(&self.text[properties.clone()])
-                .ok_or_else(|| self.error(at, "a tag that is not one of YAML's own"))?,
+                .ok_or_else(|| self.error(at, "a custom YAML tag"))?,
             _ => Tag::None,
         };
         let content = match node.kind {
             Kind::Alias { name, .. } => {
                 return match self.anchors.get(&name) {
                     Some(node) => Ok(in_place(node.clone(), place)),
-                    None => Err(self.error(at, "an alias has no finished anchor before it")),
+                    None => Err(self.error(at, "an alias refers to an undefined or enclosing anchor")),
                 };
             }
             Kind::Scalar { style, text, .. } => self.scalar(style, text, tag, place, at)?,
@@ -289,7 +289,7 @@ impl Reader<'_> {
         Ok(node)
     }
 
-    /// Notes the values that are written as nothing.
+    /// Records implicit nulls.
     fn note_empties(&mut self, entries: &[Entry]) {
         for entry in entries {
             if entry.value.is_missing() && !entry.value.tagged {
@@ -309,7 +309,7 @@ impl Reader<'_> {
         if style.is_block() && text.starts_with('\t') {
             return Err(self.error(
                 at,
-                "a block of text that begins with a tab: put it in quotes",
+                "a block scalar that begins with a tab: put it in quotes",
             ));
         }
         let plain = style == Style::Plain && tag == Tag::None;
@@ -340,7 +340,7 @@ impl Reader<'_> {
             }
             Meaning::Text => Ok(Content::Scalar(Value::String(text))),
             Meaning::Value(value) => Ok(Content::Scalar(value)),
-            Meaning::NotJson => Err(self.error(at, "a value that no manifest can hold")),
+            Meaning::NotJson => Err(self.error(at, "a value that cannot be represented in a manifest")),
         }
     }
 
@@ -361,7 +361,7 @@ impl Reader<'_> {
             if entry.merge {
                 let value = self.value(entry.value, place)?;
                 if self.brings_nothing(&value) {
-                    let message = "a merge key that brings a value written as nothing";
+                    let message = "a merge key that merges an implicit null";
                     return Err(self.error(at, message));
                 }
                 if merged.replace((at, value)).is_some() {
@@ -374,20 +374,19 @@ impl Reader<'_> {
             match fields.entry(key) {
                 Slot::Vacant(slot) => slot.insert(value),
                 Slot::Occupied(slot) => {
-                    let message = format!("the key {:?} stands twice in one mapping", slot.key());
+                    let message = format!("duplicate key {:?} in a mapping", slot.key());
                     return Err(self.error(at, message));
                 }
             };
         }
         if let Some((at, merged)) = merged {
             let merged = merge_into(&mut fields, merged);
-            merged.ok_or_else(|| self.error(at, "a merge key whose value is no mapping"))?;
+            merged.ok_or_else(|| self.error(at, "a merge key whose value is not a mapping"))?;
         }
         Ok(Content::Mapping(fields))
     }
 
-    /// Says whether a merged mapping has a value that is written as nothing between braces: what that means depends
-    /// on where it comes to stand.
+    /// Whether a merged mapping has an implicit null in a flow mapping, whose meaning depends on where it is merged.
     fn brings_nothing(&self, merged: &Node) -> bool {
         let mut values = merged.fields().into_iter().flat_map(BTreeMap::values);
         values.any(|value| match value.supplier {
@@ -409,7 +408,7 @@ impl Reader<'_> {
                 } else if is_text {
                     Ok(text)
                 } else {
-                    Err(self.error(at, format!("the key {text:?} is no text: put it in quotes")))
+                    Err(self.error(at, format!("the key {text:?} is not a string: put it in quotes")))
                 }
             }
             Kind::Mapping { .. } | Kind::Sequence { .. } | Kind::Alias { .. } => {
@@ -419,7 +418,7 @@ impl Reader<'_> {
     }
 }
 
-/// Makes a value what it is where it stands: the value of an annotation is a text.
+/// Converts a value for its position: an annotation value becomes a string.
 fn in_place(mut node: Node, place: ValuePosition) -> Node {
     if place == ValuePosition::Annotation {
         let text = match &node.content {
@@ -452,7 +451,7 @@ fn merge_into(fields: &mut BTreeMap<String, Node>, merged: Node) -> Option<()> {
     }
 }
 
-/// A tag of YAML's own, as far as values go.
+/// A standard YAML scalar tag.
 #[derive(Debug, Clone, Copy)]
 enum Tag {
     None,

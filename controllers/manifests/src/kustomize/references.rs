@@ -1,7 +1,6 @@
-//! References that follow an object into its new namespace: the subjects of role bindings and the services of
-//! webhooks.
+//! Updates references when an object changes namespace: the subjects of role bindings and the services of webhooks.
 //!
-//! Names never change in what is modelled, so that other references stay as they are.
+//! No supported feature changes names, so other references stay as they are.
 
 use std::collections::HashMap;
 
@@ -53,15 +52,15 @@ const REFERENCES: [Reference; 4] = [
     ),
 ];
 
-/// An object that references may mean.
+/// A possible target of references.
 struct Candidate {
-    /// The namespace that it names now, with who named it.
+    /// Its current namespace, with the supplier.
     namespace: Option<Node>,
     first: Home,
     now: Home,
 }
 
-/// The objects that references may mean, by kind and name.
+/// The possible targets of references, by kind and name.
 type Candidates = HashMap<(&'static str, String), Vec<Candidate>>;
 
 /// Why references could not be followed.
@@ -71,7 +70,7 @@ pub(crate) struct Unclear {
     pub(crate) problem: WrongShape,
 }
 
-/// Lets every reference follow the object that it means.
+/// Updates every reference to the current namespace of its target.
 pub(crate) fn follow(objects: &mut [Object]) -> Result<(), Unclear> {
     let candidates = candidates(objects);
     for (index, object) in objects.iter_mut().enumerate() {
@@ -126,7 +125,7 @@ fn follow_one(
                 if item.fields().is_some() {
                     rename(item, trail, reference.to, candidates, &referrer)?;
                 } else if matches!(item.content, Content::Sequence(_)) {
-                    return Err(WrongShape::at(trail, "mappings or texts"));
+                    return Err(WrongShape::at(trail, "mappings or strings"));
                 }
             }
             Ok(())
@@ -164,11 +163,11 @@ impl Referrer {
                 };
                 let kind = kind
                     .as_str()
-                    .ok_or_else(|| odd("a list with kinds that are texts"))?;
+                    .ok_or_else(|| odd("a list whose kinds are strings"))?;
                 if kind == "ServiceAccount" {
                     let namespace = namespace.as_str();
                     let namespace =
-                        namespace.ok_or_else(|| odd("a list with namespaces that are texts"))?;
+                        namespace.ok_or_else(|| odd("a list whose namespaces are strings"))?;
                     named.push(namespace.to_owned());
                 }
             }
@@ -215,7 +214,7 @@ fn rename(
         .collect();
     let meant = match &named {
         None => seen,
-        // A reference to where an object is by now stays what it is, and its own.
+        // A reference that already has the right namespace keeps its value and supplier.
         Some(home) => {
             let by_first = seen.iter().filter(|candidate| candidate.first == *home);
             by_first.copied().collect()
@@ -228,7 +227,7 @@ fn rename(
     if others.iter().any(|other| text(other) != text(first)) {
         return Err(WrongShape::at(
             trail,
-            "a reference that only one object fits",
+            "a reference that matches only one object",
         ));
     }
     if let Some(namespace) = &first.namespace {

@@ -1,7 +1,7 @@
-//! Fields that refer to other objects by name, which kustomize looks at in every build.
+//! Validates the name reference fields that kustomize visits in every build.
 //!
-//! Their values never change in what is modelled. But kustomize gives up on an object in which the way to one of
-//! them is blocked by a value of another shape, and so does this model.
+//! No supported feature changes their values. But kustomize fails if the path to one of them crosses a value of the
+//! wrong type, and so does this model.
 
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
-//! What a kustomization lists: files come in with what is written, and go with what is removed (RG-2, DL-6).
+//! Adds and removes the `resources:` entries of files that are created or deleted.
 //!
-//! A file that no kustomization lists is built by nobody, and an entry that leads nowhere breaks the build, so both
-//! change in the commit that writes or removes the file. The list keeps its layout.
+//! An unlisted file is not built, and a dangling entry breaks the build, so the entry changes in the same commit as the
+//! file. The list keeps its formatting.
 
 use model::{FolderPath, RepoPath};
 use serde_json::{Map, Value, json};
@@ -10,16 +10,16 @@ use super::graph::{Graph, Reader, Resource};
 use super::path::{Destination, follow, spell};
 use crate::yaml;
 
-/// Why the list of a kustomization cannot be changed (RG-5).
+/// Why the resource list of a kustomization cannot be edited.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unlistable {
     /// It is not one document of YAML.
-    #[error("the kustomization is not one document")]
+    #[error("the kustomization is not a single YAML document")]
     NotOneDocument,
     /// A list of it is something else.
-    #[error("`{0}` holds something else than entries")]
+    #[error("`{0}` is not a list of entries")]
     NoList(&'static str),
-    /// The text does not take the edit.
+    /// The edit cannot be applied to the text.
     #[error("the list cannot be edited safely: {0}")]
     NotEditable(#[from] yaml::EditError),
 }
@@ -29,7 +29,7 @@ pub(crate) const RESOURCES: &str = "resources";
 /// The older list, which adds to the first one.
 const BASES: &str = "bases";
 
-/// Returns the kustomization that has to list a file: the nearest one above it, in what may be written (RG-1, RG-4).
+/// Returns the kustomization that must list a file: the nearest writable one above it.
 pub fn governing<'g>(
     graph: &'g Graph,
     file: &RepoPath,
@@ -51,7 +51,7 @@ pub fn governing<'g>(
     }
 }
 
-/// Returns every kustomization that lists a file, of those that may be written (DL-6).
+/// Returns every writable kustomization that lists a file.
 pub fn listing<'g>(
     graph: &'g Graph,
     file: &RepoPath,
@@ -68,9 +68,8 @@ pub fn listing<'g>(
         .filter(lists)
 }
 
-/// Returns the text of a kustomization that lists some files, and some others no more. What it lists already stays as
-/// it is spelled. A list that loses its last entry stays as an empty one, because kustomize builds no file without a
-/// list (DL-7).
+/// Returns the text of a kustomization with files added to and removed from its lists. Existing entries keep their
+/// spelling. A list that loses its last entry stays as an empty list, because kustomize rejects an empty kustomization.
 ///
 /// # Errors
 /// Returns why the list cannot be changed.
@@ -125,7 +124,7 @@ pub(super) fn edited(
     Ok(yaml::edit(text, &[(0, &kustomization)])?)
 }
 
-/// Writes a kustomization for a folder that has none: what it lists, and nothing that changes an object (RG-6).
+/// Returns a new kustomization for a folder that has none: a resource list and no transformers.
 pub fn new_root(folder: &FolderPath, files: &[RepoPath]) -> String {
     let mut entries: Vec<String> = files.iter().map(|file| spell(folder, file)).collect();
     entries.sort();

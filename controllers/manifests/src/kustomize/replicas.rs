@@ -1,4 +1,4 @@
-//! `replicas:`.
+//! The `replicas:` transformer.
 
 use serde_json::Value;
 
@@ -41,7 +41,7 @@ pub(crate) fn scale(
     let count = entry.count.value;
     let mut visit = |node: &mut Node, trail: Trail<'_>| {
         let value = match &node.content {
-            // What stood in quotes stays in quotes.
+            // A quoted value stays quoted.
             Content::Scalar(Value::String(text)) if !text.is_empty() => {
                 Value::String(count.to_string())
             }

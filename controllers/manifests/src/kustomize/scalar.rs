@@ -1,7 +1,7 @@
-//! What a plain scalar of a resource means to kustomize.
+//! Resolves plain YAML scalars in resources as kustomize does.
 //!
-//! Kustomize reads resources with another reader than Kubernetes does: `yes` is text, a date is a moment, `0777` is
-//! 511 to both. A kustomization file is read by Kubernetes' rules; only what it builds goes by these.
+//! Kustomize and Kubernetes use different parsers: to kustomize, `yes` is a string and a date is a timestamp; `0777` is
+//! 511 to both. These rules apply only to resources. Kustomization files follow Kubernetes' rules.
 
 use serde_json::{Number, Value};
 
@@ -31,19 +31,19 @@ pub(crate) fn resolve(text: &str) -> Meaning {
     })
 }
 
-/// Reads an octal number whose sign stands behind the prefix, which only kustomize takes.
+/// Parses an octal number with the sign after the prefix, which only kustomize accepts.
 fn signed_octal(text: &str) -> Option<Number> {
     let plain = text.replace('_', "");
     let digits = plain.strip_prefix("0o")?;
     i64::from_str_radix(digits, 8).ok().map(Number::from)
 }
 
-/// What a date stands for.
+/// A parsed timestamp.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Moment {
-    /// A moment, as kustomize writes it.
+    /// The timestamp as kustomize writes it.
     Written(String),
-    /// A moment in a zone that kustomize cannot write.
+    /// A timestamp in a zone that kustomize cannot write.
     Unwritable,
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn moment(text: &str) -> Option<Moment> {
     })
 }
 
-/// How far a clock is from the first meridian's.
+/// An offset from UTC.
 enum Zone {
     Utc,
     Offset { sign: char, hours: u8, minutes: u8 },
@@ -122,7 +122,7 @@ fn fraction(text: &str) -> Option<(String, &str)> {
     Some((fraction, &behind[digits..]))
 }
 
-/// Reads what stands behind a time: `Z`, or hours and minutes with a sign.
+/// Parses the zone after a time: `Z`, or signed hours and minutes.
 fn zone(text: &str) -> Option<Zone> {
     if text == "Z" {
         return Some(Zone::Utc);

@@ -1,4 +1,4 @@
-//! Selectors of labels and annotations, in the text form that Kubernetes takes.
+//! Label and annotation selectors in Kubernetes' string syntax.
 
 use std::collections::BTreeMap;
 use std::iter::Peekable;
@@ -6,7 +6,7 @@ use std::str::Chars;
 
 use super::node::Node;
 
-/// What labels or annotations have to be. The empty selector takes everything.
+/// A parsed selector. The empty selector matches everything.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Selector(Vec<Requirement>);
 
@@ -44,7 +44,7 @@ impl Selector {
         }
     }
 
-    /// Says whether the labels or annotations of an object are what is asked for.
+    /// Whether the labels or annotations of an object match.
     pub(crate) fn is_match(&self, pairs: Option<&BTreeMap<String, Node>>) -> bool {
         self.0.iter().all(|requirement| {
             let node = pairs.and_then(|pairs| pairs.get(&requirement.key));
@@ -91,7 +91,7 @@ fn requirement(tokens: &mut Tokens<'_>) -> Result<Requirement, &'static str> {
 fn key(token: Token) -> Result<String, &'static str> {
     match token {
         Token::Word(key) if model::selector::is_label_key(&key) => Ok(key),
-        Token::Word(_) => Err("a key is not one that a label can have"),
+        Token::Word(_) => Err("a key is not a valid label key"),
         Token::Sign(_) | Token::End => Err("a key is missing"),
     }
 }
@@ -124,7 +124,7 @@ fn value(tokens: &mut Tokens<'_>) -> Result<String, &'static str> {
     match tokens.peek_kind() {
         Kind::Word => match tokens.next() {
             Token::Word(word) if is_value(&word) => Ok(word),
-            _ => Err("a value is not one that a label can have"),
+            _ => Err("a value is not a valid label value"),
         },
         Kind::End | Kind::Sign(',' | ')') => Ok(String::new()),
         Kind::Sign(_) => Err("a value is missing"),
@@ -201,7 +201,7 @@ impl Tokens<'_> {
         }
     }
 
-    /// Takes a sign that follows at once.
+    /// Consumes a symbol if it comes next.
     fn skip(&mut self, sign: char) -> bool {
         self.0.next_if_eq(&sign).is_some()
     }

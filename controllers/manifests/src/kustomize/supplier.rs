@@ -1,4 +1,4 @@
-//! The line that gives a value of a render.
+//! Finds the file and line that supply a rendered value.
 
 use model::files::{Content, ReadError};
 use model::{FileEntry, FileTree, RepoPath};
@@ -8,10 +8,10 @@ use super::node::{self, ImagePart, ImageParts, Node, Site, Supplier};
 use super::{Render, Rendered};
 use crate::yaml::{FieldPath, Step};
 
-/// What gives a value, and where that stands.
+/// The supplier of a value, with its location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Supply {
-    /// What it is.
+    /// The kind of input.
     pub kind: SupplyKind,
     /// Its file.
     pub path: RepoPath,
@@ -21,7 +21,7 @@ pub struct Supply {
     pub(crate) at: u32,
 }
 
-/// What can give a value of a render.
+/// The kinds of input that can supply a rendered value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SupplyKind {
     /// A field of a document.
@@ -48,10 +48,10 @@ pub enum SupplyKind {
     Generator,
 }
 
-/// Finds what gives a field of an object its value, or the nearest thing above it where the object does not have it.
+/// Finds the supplier of a field or, if the field is absent, of its nearest existing ancestor.
 ///
 /// # Errors
-/// Returns what went wrong where its file cannot be read.
+/// Fails if its file cannot be read.
 pub fn supplier(
     tree: FileTree<'_>,
     render: &Render,
@@ -83,10 +83,10 @@ pub fn supplier(
     }))
 }
 
-/// Finds what gives an object the values that do not come from its own document, in the order of its fields.
+/// Finds the suppliers of the values that do not come from the object's own document, in field order.
 ///
 /// # Errors
-/// Returns what went wrong where a file cannot be read.
+/// Fails if a file cannot be read.
 pub fn additions(
     tree: FileTree<'_>,
     render: &Render,
@@ -175,7 +175,7 @@ fn line(tree: FileTree<'_>, path: &RepoPath, at: u32) -> Result<u32, ReadError> 
 }
 
 impl SupplyKind {
-    /// Returns the word that programs read.
+    /// Returns the name used in machine-readable output.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Document => "document",
@@ -194,7 +194,7 @@ impl SupplyKind {
 }
 
 impl Node {
-    /// Says whether two values say the same, whatever supplied them.
+    /// Whether two values are equal, ignoring their suppliers.
     pub fn says_as(&self, other: &Self) -> bool {
         use super::node::Content;
         match (&self.content, &other.content) {

@@ -1,4 +1,4 @@
-//! One kustomization and where its entries lead.
+//! Loads one kustomization and resolves its entries.
 
 use std::sync::Arc;
 
@@ -192,7 +192,7 @@ impl Survey<'_, '_> {
                 Feature::RenderFailed,
                 at,
                 "every patch of the list is empty",
-                "take the list out",
+                "remove the list",
             ));
         }
         Ok(())
@@ -336,12 +336,12 @@ fn unreadable(path: &RepoPath) -> Issue {
     Issue::of_author(
         Feature::RenderFailed,
         at,
-        "the kustomization is a symbolic link, which is never followed, or larger than what is read",
-        "put a file of common size in its place",
+        "the kustomization is a symbolic link, which is never followed, or exceeds the size limit",
+        "replace it with a regular file within the size limit",
     )
 }
 
-/// Why an entry leads nowhere.
+/// Why an entry cannot be resolved.
 enum Lost {
     Missing,
     NotKustomized,
@@ -357,7 +357,7 @@ impl Lost {
                 feature,
                 at,
                 format!("{spelled:?} is neither a file nor a folder of the repository"),
-                "correct the path, or take the entry out",
+                "correct the path, or remove the entry",
             ),
             Self::NotKustomized => Issue::of_author(
                 feature,
@@ -369,15 +369,15 @@ impl Lost {
                 feature,
                 at,
                 format!("{spelled:?} leads out of the repository"),
-                "bring what it names into the repository",
+                "copy the referenced files into the repository",
             ),
             Self::Remote => Issue {
                 actor: Actor::Nobody,
                 ..Issue::of_author(
                     Feature::RemoteBase,
                     at,
-                    format!("{spelled:?} would have to be fetched, and nothing is"),
-                    "bring what it names into the repository and name it by its path",
+                    format!("{spelled:?} is a remote reference, and these are never fetched"),
+                    "copy the referenced files into the repository and refer to them by path",
                 )
             },
             Self::Opaque(link) => Issue::of_author(
@@ -386,7 +386,7 @@ impl Lost {
                 format!(
                     "{spelled:?} leads through {link}, a link or a submodule, and neither is followed"
                 ),
-                "name what it leads to",
+                "refer to the real path instead",
             ),
         }
     }

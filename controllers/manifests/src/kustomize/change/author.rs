@@ -27,7 +27,7 @@ use crate::{encoding, yaml};
 /// The first line of a patch that is ours.
 const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
 
-/// Files with new content, or none.
+/// New content by path; `None` deletes the file.
 pub(super) type Files = BTreeMap<RepoPath, Option<Vec<u8>>>;
 
 /// Authors the patch for one object of one build.
@@ -38,7 +38,7 @@ pub(super) struct Author<'a> {
     render: &'a Render,
     /// The position of the object in the build.
     at: usize,
-    /// What the patches of the root know the object by.
+    /// The id by which the root's patches select the object.
     id: Id,
     reader: Reader,
     /// The text of the root kustomization.
@@ -106,7 +106,7 @@ impl<'a> Author<'a> {
         self.own.is_some()
     }
 
-    /// Returns the files with which the build makes the object as desired and every other one as before.
+    /// Returns file changes after which the build produces the desired object and leaves all others unchanged.
     pub(super) fn author(
         &self,
         desired: &DesiredChange,

@@ -1,52 +1,52 @@
-//! In what an object differs from what is wanted, value by value.
+//! Computes the field-level differences between a rendered object and its desired state.
 
 use serde_json::{Map, Value};
 
 use crate::kustomize::node::{Content, Node};
 use crate::yaml::{FieldPath, Step, counterparts, same};
 
-/// A way to a value in an object.
+/// Path to a value in an object.
 pub(super) type Steps = Vec<Step>;
 
 /// One difference.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Delta<'n> {
-    /// Where.
+    /// Path of the value that differs.
     pub(super) way: Steps,
-    /// Which.
+    /// The kind of difference.
     pub(super) difference: Difference<'n>,
 }
 
 /// How a value differs.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Difference<'n> {
-    /// It says something else.
+    /// The value changed.
     Other(&'n Node, &'n Value),
-    /// A field is not there.
+    /// A field must be added.
     Added(&'n Value),
-    /// A field is too much.
+    /// A field must be removed.
     Removed(&'n Node),
-    /// A list has other items, or has them in another order.
+    /// The items of a list, or their order, changed.
     Items(&'n Node, Vec<Item<'n>>),
 }
 
-/// An item of a list as it is wanted.
+/// An item of the desired list.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Item<'n> {
-    /// It is in the list, here. What it says differently is a difference of its own.
+    /// An existing item, by index. Changes within it are separate differences.
     Kept(usize),
-    /// It is new.
+    /// A new item.
     New(&'n Value),
 }
 
-/// Compares an object with what is wanted.
+/// Compares an object with its desired state.
 pub(super) fn deltas<'n>(node: &'n Node, wanted: &'n Value) -> Vec<Delta<'n>> {
     let mut found = Vec::new();
     compare(node, wanted, &mut Vec::new(), &mut found);
     found
 }
 
-/// Writes a way as people do.
+/// Formats a path for messages.
 pub(super) fn spelled(way: &[Step]) -> String {
     FieldPath::of_steps(way.to_vec()).to_string()
 }

@@ -1,4 +1,4 @@
-//! Entries that an overlay gets for what a base says that is never written (OV-11, D17).
+//! Adds `images:` and `replicas:` entries to an overlay to override values from a read-only base.
 
 use model::RepoPath;
 use serde_json::{Map, Value, json};
@@ -13,8 +13,7 @@ use crate::kustomize::replicas::KINDS;
 use crate::yaml::Step;
 
 impl Route<'_, '_> {
-    /// Puts an image or a count into the kustomization that is built. Says whether the value is one that an entry can
-    /// say there.
+    /// Sets an image or replica count in the root kustomization. Returns whether an entry can express the value.
     pub(super) fn override_in_root(
         &mut self,
         way: &[Step],
@@ -94,7 +93,7 @@ fn is_image(kind: &str, way: &[Step]) -> bool {
     kind != "CustomResourceDefinition" && is_place(&way)
 }
 
-/// Returns the keys of an entry that makes the one reference of the other; nothing where none does.
+/// Returns the entry keys that turn one image reference into the other, or `None` if no entry can.
 fn keys_for(before: &ImageReference, after: &ImageReference) -> Option<Vec<(String, Value)>> {
     let mut keys = Vec::new();
     let mut put = |key: &str, value: &str| keys.push((key.to_owned(), Value::from(value)));

@@ -1,4 +1,4 @@
-//! Objects that a generator makes: their values go back to what it reads (A11).
+//! Writes changes of generated objects back to the generator's inputs.
 
 use model::{Location, RepoPath};
 use serde_json::{Map, Value};
@@ -34,7 +34,7 @@ impl Route<'_, '_> {
             ([Step::Key(data), Step::Key(key)], Difference::Added(value)) if data == "data" => {
                 self.new_key(way, key, value)
             }
-            // A generator without keys writes no `data`, so an empty one is somebody else's.
+            // A generator without keys writes no `data`, so an empty `data` has another supplier.
             ([Step::Key(data)], Difference::Removed(node))
                 if data == "data" && node.fields().is_some_and(|keys| !keys.is_empty()) =>
             {
@@ -61,7 +61,7 @@ impl Route<'_, '_> {
         Ok(())
     }
 
-    /// Changes what a key says, or takes it away.
+    /// Changes or removes the value of a key.
     fn value(&mut self, way: &[Step], node: &Node, wanted: Option<&Value>) -> Result<(), Stop> {
         let says = |text: &str| DesiredValue::Value(Value::from(text));
         let text = match wanted {
@@ -148,7 +148,7 @@ impl Route<'_, '_> {
         }
     }
 
-    /// Returns where the entry stands that generates the object.
+    /// Returns the location of the entry that generates the object.
     fn entry_site(&self) -> Site {
         let file = self.object.origin.file;
         let at = self.entry(|entry| Some(entry.at));
@@ -158,7 +158,7 @@ impl Route<'_, '_> {
         }
     }
 
-    /// Asks the entry that generates the object.
+    /// Reads from the entry that generates the object.
     fn entry<T>(&self, ask: impl FnOnce(&ConfigMapEntry) -> Option<T>) -> Option<T> {
         let folder = self.router.path(self.object.origin.file)?.parent();
         let reader = self.router.graph.get(&folder)?;

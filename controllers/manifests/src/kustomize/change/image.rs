@@ -1,4 +1,4 @@
-//! Image references, part by part.
+//! Routes changes to the name, tag and digest of an image reference.
 
 use serde_json::Value;
 
@@ -17,8 +17,7 @@ struct Differing<'p> {
 }
 
 impl Route<'_, '_> {
-    /// Changes the parts of a reference where they are written: in an entry that has the key, else in the document
-    /// (OV-3, OV-4).
+    /// Changes the parts of a reference where they are written: in an entry that has the key, else in the document.
     pub(super) fn image(
         &mut self,
         way: &[Step],
@@ -53,7 +52,8 @@ impl Route<'_, '_> {
             Some(ImagePart::Before(_)) | None => None,
         };
         let pinned = entry_of(&parts.tag).or(entry_of(&parts.digest));
-        // A new name ends what an entry for the old one did, so the document has to say the rest too.
+        // After a rename, the entry for the old name no longer matches, so the document must supply the other parts
+        // too.
         if let Some(ImagePart::Before(_)) = differing
             .iter()
             .find(|part| part.part == Part::Name)
@@ -77,7 +77,7 @@ impl Route<'_, '_> {
                 }
                 (None, _) => {
                     if let Some(site) = pinned.filter(|_| part.part != Part::Name) {
-                        // The entry takes whatever the document would say away.
+                        // The entry would discard whatever the document specifies.
                         return Err(self.pinned(site, way)?);
                     }
                     self.document_part(way, part)?;
@@ -87,7 +87,7 @@ impl Route<'_, '_> {
         Ok(())
     }
 
-    /// Refuses what an entry keeps from being said (OV-7).
+    /// Refuses a value that an entry prevents from taking effect.
     fn pinned(&mut self, site: Site, way: &[Step]) -> Result<Stop, Stop> {
         let at = self.router.location(site, way)?;
         Ok(refuse::not_sayable(at, "an entry of images").into())
@@ -111,7 +111,7 @@ impl Route<'_, '_> {
     }
 }
 
-/// Takes a reference apart that comes together again as it was.
+/// Splits a reference, provided that joining the parts reproduces it.
 pub(super) fn read(value: &Value) -> Option<ImageReference> {
     let text = value.as_str()?;
     let reference = ImageReference::read(text);

@@ -1,4 +1,4 @@
-//! Lists with other items than before.
+//! Routes changes to the items of a list.
 
 use super::delta::Item;
 use super::refuse;
@@ -8,7 +8,7 @@ use crate::kustomize::node::{Node, Supplier};
 use crate::yaml::Step;
 
 impl Route<'_, '_> {
-    /// Changes which items the document writes. What a patch puts into a list or takes out of it is left to the patch.
+    /// Changes the items in the document. Items that a patch adds or removes are left to the patch.
     pub(super) fn items(
         &mut self,
         way: &[Step],
@@ -50,7 +50,7 @@ impl Route<'_, '_> {
         Ok(())
     }
 
-    /// Returns where the list of the document has an item of the build.
+    /// Returns the index in the document's list of a rendered item.
     fn own_item(&self, written: &[Step], node: &Node, way: Vec<Step>) -> Option<usize> {
         match self.exact(node, &way)?.split_last()? {
             (Step::Item(at), list) if list == written => Some(*at),
@@ -59,8 +59,8 @@ impl Route<'_, '_> {
     }
 }
 
-/// Puts new items among those that a document has: behind the one they follow, or before the one they precede. Where
-/// the order is another one than in the build, it is written as wanted.
+/// Inserts new items next to their neighbours in the document. If the desired order differs from the rendered one, the
+/// list is written in the desired order.
 fn arranged(items: &[Item<'_>], own: &[Option<usize>], present: Vec<usize>) -> Vec<Placed> {
     let kept = items.iter().filter_map(|item| match item {
         Item::Kept(at) => Some(*at),

@@ -1,13 +1,13 @@
-//! From objects as they shall be to the inputs that have to say so.
+//! Translates desired objects into edits of a build's input files.
 //!
-//! Each value that differs goes to the one input that supplied it: a document, an entry of a kustomization, what a
-//! generator reads. What has no such input, or one that is never written, is refused with its name and line. The
-//! result is built again before it is given out: it makes the objects what they shall be and leaves every other one as
-//! it was. Nothing is written here, no new object is placed and none is removed.
+//! Each differing value is routed to the one input that supplied it: a document, a kustomization entry or a generator
+//! input. A value with no such input, or a read-only one, is refused with its name and line. The result is verified by
+//! building again: the changed objects must match their desired state, and all others must be unchanged. This module
+//! writes nothing, and neither places nor removes objects.
 //!
-//! Reading order: the types here, `delta` (in what an object differs), `source` (where values stand in texts), `route`
-//! with `image`, `list`, `entry` and `generated` (which input says them), `target` (what is said to inputs), `text` (new bytes),
-//! `trial` (built again), `refuse`.
+//! Reading order: the types here, `delta` (differences), `source` (positions of values), `route` with `image`, `list`,
+//! `entry` and `generated` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification),
+//! `refuse`.
 
 mod author;
 mod delta;
@@ -45,50 +45,46 @@ use trial::{Expected, Trial};
 pub(crate) use refuse::supplied;
 pub(crate) use source::way_in;
 
-/// Which object of a build is meant.
+/// Identifies an object of a build.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ObjectKey {
-    /// The group and version, as in `apiVersion`.
     pub api_version: String,
-    /// The kind.
     pub kind: String,
-    /// Where it lives; nothing where its kind lives in no namespace.
+    /// The namespace; `None` for a cluster-scoped kind.
     pub namespace: Option<String>,
-    /// The name.
     pub name: String,
 }
 
-/// An object as it shall be.
+/// The desired state of one object.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DesiredChange {
-    /// Which object, each one once.
+    /// The object to change; each may appear only once.
     pub object: ObjectKey,
-    /// What the build shall make of it: all of it, and nothing that Git does not hold.
+    /// The complete desired render, without fields that are not stored in Git.
     pub wanted: Value,
-    /// Whether its document shall name the namespace, once it is written for another reason (NS-3); nothing where it
-    /// stays as it is.
+    /// Whether the document should include the namespace if it is edited for another reason; `None` leaves it as is.
     pub names_namespace: Option<bool>,
 }
 
-/// What has to be written, and what is not.
+/// The files to write and the objects that were refused.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Changed {
-    /// The files that say something else, with all that they say then.
+    /// The changed files, with their complete new content.
     pub files: BTreeMap<RepoPath, Vec<u8>>,
     /// The files of our own patches that are no longer needed.
     pub removed: BTreeSet<RepoPath>,
-    /// The objects that become as wished, sorted, each with the files that say so. There is none where an object is
-    /// so already.
+    /// The objects that reach their desired state, sorted, each with the files edited for it (none if it already
+    /// matched).
     pub landed: Vec<(ObjectKey, BTreeSet<RepoPath>)>,
-    /// The objects that stay as they are and why, sorted. The refusals themselves name no object.
+    /// The refused objects and the reasons, sorted. The refusals themselves name no object.
     pub refused: Vec<(ObjectKey, Refusal)>,
 }
 
-/// Finds what the inputs of a build have to say for some of its objects to be as wished. Each object lands whole or
-/// not at all, and only those that share an input are held back together.
+/// Computes the input edits that make a build produce the desired objects. Each object is changed completely or not at
+/// all, and only objects that share an input are refused together.
 ///
 /// # Errors
-/// Returns why the folder cannot be built as it is (RV-4), or that a file could not be read.
+/// Returns why the folder cannot be built as it is, or that a file could not be read.
 pub fn change(
     tree: FileTree<'_>,
     root: &FolderPath,
@@ -120,10 +116,10 @@ pub fn change_with(
     change_render(tree, (root, &render), scope, desired_changes, cache)
 }
 
-/// Finds what inputs have to say, as [`change()`] does, for a folder of which the render is at hand.
+/// Like [`change()`], for a folder that is already rendered.
 ///
 /// # Errors
-/// Returns that a file could not be read.
+/// Fails if a file cannot be read.
 pub(crate) fn change_render(
     tree: FileTree<'_>,
     of: (&FolderPath, &Render),
@@ -131,7 +127,7 @@ pub(crate) fn change_render(
     desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
-    // What nobody thought of must not take the process down (GA-1).
+    // A panic in the build must not take the process down.
     let change = || match scope {
         (writable, PatchMode::Author) => {
             route_or_author(tree, of, writable, desired_changes, cache)
@@ -229,7 +225,7 @@ fn route_changes(
     desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
-    // The order in which wishes come decides nothing.
+    // The result must not depend on the order of the changes.
     let mut desired_changes: Vec<DesiredChange> = desired_changes.to_vec();
     desired_changes.sort_by(|one, other| one.object.cmp(&other.object));
     let mut router = Router::new(tree, root, scope, render, cache)?;
@@ -267,7 +263,7 @@ fn route_changes(
         .filter(|wish| refused.contains_key(wish))
         .collect();
     if !stuck.is_empty() {
-        // A patch may mean the object as its document is now, so the namespace stays and the rest is tried alone.
+        // A patch may select the object by its current namespace, so retry without the namespace edit.
         for wish in stuck {
             desired_changes[wish].names_namespace = None;
         }
@@ -302,13 +298,13 @@ fn route_changes(
     })
 }
 
-/// Where wishes lead.
+/// The result of routing the desired changes.
 #[derive(Default)]
 struct Routed {
     refused: BTreeMap<usize, Refusal>,
     expected: BTreeMap<usize, Expected>,
     routes: BTreeMap<usize, Vec<Edit>>,
-    /// The wishes whose documents come to name their namespace, or to name none.
+    /// The changes whose documents gain or lose their namespace field.
     respelled: Vec<usize>,
 }
 
@@ -346,8 +342,8 @@ fn route_all(
     Ok(routed)
 }
 
-/// Finds an object: by all of what it is called; else one that the build puts into no namespace (NS-5), or one in a
-/// namespace although it can live in none (NS-8).
+/// Finds an object by its full identity; failing that, one that the build leaves without a namespace, or a
+/// cluster-scoped one to which the build gives a namespace.
 fn position(render: &Render, key: &ObjectKey) -> Option<usize> {
     let is_alike = |object: &&(usize, &Rendered)| {
         let text = |name: &str| object.1.node.get(name).and_then(|node| node.as_str());
@@ -370,8 +366,8 @@ fn position(render: &Render, key: &ObjectKey) -> Option<usize> {
     tolerated.next().is_none().then_some(*at)
 }
 
-/// Returns what is wanted with the namespace as the build writes it: none where it writes none (NS-5), and its own for
-/// an object that can live in none (NS-8).
+/// Returns the desired value with the namespace that the build writes: none if it writes none, and the build's own for
+/// a cluster-scoped object.
 fn in_place(wanted: &Value, object: &Rendered, key: &ObjectKey) -> Value {
     let mut wanted = wanted.clone();
     let rendered = object.node.get("metadata");
@@ -391,8 +387,7 @@ fn in_place(wanted: &Value, object: &Rendered, key: &ObjectKey) -> Value {
     wanted
 }
 
-/// Brings what is wanted to a namespace that the document names no more, or names now. What a kustomization gives
-/// stays.
+/// Adjusts the desired value after the document gains or loses its namespace. A namespace set by a kustomization stays.
 fn respell(wanted: &mut Value, object: &Rendered, edit: &Edit) {
     let metadata = object.node.get("metadata");
     let rendered = metadata.and_then(|metadata| metadata.get("namespace"));
@@ -411,7 +406,7 @@ fn respell(wanted: &mut Value, object: &Rendered, edit: &Edit) {
     }
 }
 
-/// Finds wishes that want one input to say different things.
+/// Finds changes that need different values in the same input.
 fn conflicts(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<(usize, Edit)> {
     let mut said: BTreeMap<_, Vec<(usize, &Edit)>> = BTreeMap::new();
     for (index, edit) in routes
@@ -428,7 +423,7 @@ fn conflicts(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<(usize, Edit)> {
         .collect()
 }
 
-/// Groups wishes that share an input, in the order of the first of each group.
+/// Groups changes that share an input, ordered by the first of each group.
 fn components(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<BTreeSet<usize>> {
     let mut groups: Vec<(BTreeSet<usize>, BTreeSet<&target::Target>)> = Vec::new();
     for (index, edits) in routes.iter().filter(|(_, edits)| !edits.is_empty()) {

@@ -13,7 +13,7 @@ use crate::kustomize::node::{Content, Node, Site, Supplier};
 use crate::yaml::Step;
 
 impl Router<'_> {
-    /// Returns the patch that has a site.
+    /// Returns the patch that contains a site.
     fn patch_at(&self, site: Site) -> Option<&PatchFile> {
         let readers = self
             .graph
@@ -103,7 +103,7 @@ impl Route<'_, '_> {
                 let operations = patch.map_or(0, |patch| patch.manifests.operations.len());
                 let inline = patch.filter(|patch| patch.entry.inline.is_some());
                 let root = inline.map_or(0, |patch| patch.entry.inline_path().len() + 1);
-                // The whole value of an operation takes the operation along, but a patch needs at least one.
+                // Removing an operation's whole value removes the operation, but a patch needs at least one.
                 if operations > 0 && written.way.len() == root + 2 {
                     if operations == 1 {
                         return Ok(false);

@@ -1,4 +1,4 @@
-//! Why an object stays as it is, in words that name what stands in the way.
+//! Refusals for changes that cannot be written to a build's inputs.
 
 use model::{Actor, FolderPath, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RepoPath};
 
@@ -12,7 +12,7 @@ pub(super) fn suggest(refusal: &mut Refusal, needed: PatchMode, current: PatchMo
     }
 }
 
-/// Refuses an object that no build makes.
+/// Refuses an object that no build produces.
 pub(super) fn not_rendered(kustomization: &RepoPath) -> Refusal {
     refusal(
         IssueKind::KustomizeRenderRefused,
@@ -22,43 +22,43 @@ pub(super) fn not_rendered(kustomization: &RepoPath) -> Refusal {
             field: None,
         },
         Actor::Author,
-        "the build does not make the object, or makes it in another namespace".to_owned(),
-        "list its file in resources, or take the file out of the folder",
+        "the build does not produce the object, or produces it in another namespace".to_owned(),
+        "list its file in resources, or remove the file from the folder",
     )
 }
 
-/// Refuses a value that stands outside of the folder.
+/// Refuses a value supplied from outside the folder.
 pub(super) fn read_only(at: Location, writable: &FolderPath) -> Refusal {
     let field = at.field.clone().unwrap_or_default();
     refusal(
         IssueKind::WriteEscapesScope,
         at,
         Actor::Platform,
-        format!("{field} is supplied by a file outside of {writable}, which is never written"),
+        format!("{field} is supplied by a read-only file outside of {writable}"),
         "change that file, or patch the field in the folder",
     )
 }
 
-/// Refuses a value that something supplies which is never edited.
+/// Refuses a value whose supplier is never edited.
 pub(crate) fn supplied(at: Location, by: &str) -> Refusal {
     let field = at.field.clone().unwrap_or_default();
     refusal(
         IssueKind::KustomizeRenderRefused,
         at,
         Actor::Author,
-        format!("{field} is supplied by {by}, which no live change edits"),
+        format!("{field} is supplied by {by}, which is not edited automatically"),
         "make the change there by hand",
     )
 }
 
-/// Refuses a value that the input which supplies it cannot say.
+/// Refuses a value that its supplier cannot express.
 pub(super) fn not_sayable(at: Location, by: &str) -> Refusal {
     let field = at.field.clone().unwrap_or_default();
     refusal(
         IssueKind::KustomizeRenderRefused,
         at,
         Actor::Author,
-        format!("{field} is supplied by {by}, which cannot say the new value"),
+        format!("{field} is supplied by {by}, which cannot express the new value"),
         "change the input by hand",
     )
 }
@@ -74,41 +74,41 @@ pub(super) fn no_input(at: Location) -> Refusal {
     )
 }
 
-/// Refuses a value of which nobody can tell where it is written.
+/// Refuses a value whose source location is ambiguous.
 pub(super) fn unplaceable(at: Location) -> Refusal {
     let field = at.field.clone().unwrap_or_default();
     refusal(
         IssueKind::UnplaceableEdit,
         at,
         Actor::Nobody,
-        format!("it is not clear where {field} is written"),
+        format!("cannot determine where {field} is defined"),
         "write the object as a document of its own, without aliases",
     )
 }
 
-/// Refuses an input that is asked to say two things.
+/// Refuses conflicting values for one input.
 pub(super) fn disagreement(at: Location) -> Refusal {
     refusal(
         IssueKind::WriteFanIn,
         at,
         Actor::Nobody,
-        "one input supplies several values, and they shall differ".to_owned(),
+        "one input supplies several values that now have to differ".to_owned(),
         "make the values agree, or give each its own input",
     )
 }
 
-/// Refuses an object whose document is encrypted, which is edited with its keys only.
+/// Refuses an object whose document is encrypted and can only be edited with its keys.
 pub(super) fn encrypted(at: Location) -> Refusal {
     refusal(
         IssueKind::PlaintextSensitive,
         at,
         Actor::Nobody,
-        "the document is encrypted, and the build knows its ciphertext only".to_owned(),
+        "the document is encrypted, and the build sees only its ciphertext".to_owned(),
         "change the document with sops",
     )
 }
 
-/// Refuses edits that a text does not take.
+/// Refuses edits that cannot be applied to the file.
 pub(super) fn not_editable(at: Location, problem: &str) -> Refusal {
     refusal(
         IssueKind::NonEditableDocument,
@@ -119,7 +119,7 @@ pub(super) fn not_editable(at: Location, problem: &str) -> Refusal {
     )
 }
 
-/// Refuses edits after which the build is not as it shall be.
+/// Refuses edits that fail verification by a rebuild.
 pub(super) fn not_verified(at: Location, problem: String) -> Refusal {
     refusal(
         IssueKind::KustomizeRenderRefused,

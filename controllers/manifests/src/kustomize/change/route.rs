@@ -1,4 +1,4 @@
-//! From a difference to the input that has to say it.
+//! Routes each difference to the input that must change.
 
 use std::sync::Arc;
 
@@ -81,7 +81,7 @@ impl<'r> Router<'r> {
         &reader.expect("because the folder was built just now").path
     }
 
-    /// Returns what the inputs have to say for an object to be as wanted, or why they cannot.
+    /// Returns the input edits that give an object its desired state, or why there are none.
     pub(super) fn route(
         &mut self,
         at: usize,
@@ -93,7 +93,7 @@ impl<'r> Router<'r> {
             return Ok(Ok(Vec::new()));
         }
         let mac = object.node.get("sops").and_then(|sops| sops.get("mac"));
-        // What is plain in a wish must not reach a file that is encrypted.
+        // Plaintext from a desired object must not reach an encrypted file.
         if let (Supplier::Document(site), Some(_)) = (&object.node.supplier, mac) {
             let at = self.location(*site, &[])?;
             return Ok(Err(Box::new(refuse::encrypted(at))));
@@ -135,8 +135,8 @@ impl<'r> Router<'r> {
         Ok(unroutable)
     }
 
-    /// Returns the edit after which a document that is edited anyway names its namespace, or names none; nothing where
-    /// it does so already.
+    /// Returns the edit that adds or removes the namespace in a document that is edited anyway; `None` if it already
+    /// matches.
     pub(super) fn namespace(
         &mut self,
         at: usize,
@@ -180,7 +180,7 @@ impl<'r> Router<'r> {
         Ok(Some(Edit { target, says }))
     }
 
-    /// Returns the document of an object; nothing for one that was generated or is in a nested `List`.
+    /// Returns the document of an object; `None` if it was generated or is in a nested `List`.
     fn source(&mut self, object: &Rendered) -> Result<Option<Source>, ReadError> {
         let file = object.origin.file;
         let Some(path) = self.path(file).filter(|_| !object.origin.generated) else {
@@ -211,18 +211,18 @@ impl<'r> Router<'r> {
         self.render.files.get(index(file)).cloned()
     }
 
-    /// Returns what a file holds; nothing where there is none.
+    /// Returns the content of a file, if it exists.
     pub(super) fn bytes(&mut self, path: &RepoPath) -> Result<Arc<[u8]>, ReadError> {
         Ok(self.loader.bytes(path)?.unwrap_or_default())
     }
 
-    /// Returns the text of a file, where it is one.
+    /// Returns the content of a file, if it is text.
     pub(super) fn text(&mut self, path: &RepoPath) -> Result<Option<String>, ReadError> {
         let bytes = self.loader.bytes(path)?;
         Ok(bytes.and_then(|bytes| Some(crate::encoding::decode(&bytes)?.into_owned())))
     }
 
-    /// Returns where something stands, for people.
+    /// Returns a location for messages.
     pub(super) fn location(&mut self, site: Site, way: &[Step]) -> Result<Location, ReadError> {
         let path = self.path(site.file);
         let path = path.unwrap_or_else(|| self.root_path().clone());
@@ -305,7 +305,7 @@ impl Route<'_, '_> {
         }
     }
 
-    /// Returns where the object itself stands.
+    /// Returns the location of the object itself.
     pub(super) fn origin(&self) -> Option<Site> {
         match self.object.node.supplier {
             Supplier::Document(site) => Some(site),
@@ -313,12 +313,12 @@ impl Route<'_, '_> {
         }
     }
 
-    /// Notes what a value of YAML shall be.
+    /// Records an edit of a YAML value.
     pub(super) fn say(&mut self, (file, written): (RepoPath, Written), says: DesiredValue) {
         self.note(file, FileLocation::Value(written), says);
     }
 
-    /// Notes what an input shall say.
+    /// Records an edit of an input.
     pub(super) fn note(&mut self, file: RepoPath, place: FileLocation, says: DesiredValue) {
         let target = Target { file, place };
         let edit = Edit { target, says };
@@ -327,8 +327,8 @@ impl Route<'_, '_> {
         }
     }
 
-    /// Checks that the document supplies all of a value. What entries write into it needs no check below the top,
-    /// since they write into nothing that is not there.
+    /// Checks that the document supplies all of a value. Values that entries write into it need no check below the top
+    /// level, because entries only write into what exists.
     pub(super) fn check_owned(
         &mut self,
         node: &Node,
@@ -363,7 +363,7 @@ impl Route<'_, '_> {
         Ok(())
     }
 
-    /// Returns where the document writes a value, or has to write it: in the nearest thing above it that it writes.
+    /// Returns the document path of a value or, if it is absent, the path to add below its nearest existing ancestor.
     pub(super) fn target(&mut self, way: &[Step]) -> Result<(RepoPath, Written), Stop> {
         let Some(origin) = self.origin() else {
             return Err(self.foreign(&self.object.node.supplier.clone(), way)?);
@@ -398,7 +398,7 @@ impl Route<'_, '_> {
         Ok((path, written))
     }
 
-    /// Returns the way in the document to a value of the build, written or not.
+    /// Maps a rendered path to a document path, whether or not the value exists there.
     fn written(&self, way: &[Step]) -> Option<Vec<Step>> {
         let source = self.source.as_ref()?;
         (0..=way.len()).rev().find_map(|length| {
@@ -411,7 +411,7 @@ impl Route<'_, '_> {
         })?
     }
 
-    /// Returns what supplied the item that holds a value, where it is not the document.
+    /// Returns the supplier of the list item that contains a value, unless that is the document.
     fn holder(&self, way: &[Step]) -> Option<&Supplier> {
         let lengths = (0..=way.len()).rev();
         let mut items = lengths.filter(|length| matches!(way[..*length], [.., Step::Item(_)]));
@@ -420,17 +420,17 @@ impl Route<'_, '_> {
         is_foreign.then_some(supplier)
     }
 
-    /// Returns the way in the document to a value of the build that it writes itself.
+    /// Maps a rendered path to a document path, for a value that the document itself supplies.
     pub(super) fn exact(&self, node: &Node, way: &[Step]) -> Option<&Vec<Step>> {
         self.source.as_ref()?.way_to(&node.supplier, way)
     }
 
-    /// Returns what the document has at a way.
+    /// Returns the document's value at a path.
     pub(super) fn in_source(&self, way: &[Step]) -> Option<&Node> {
         self.source.as_ref()?.at(way)
     }
 
-    /// Returns where the nearest thing on the way to a value stands.
+    /// Returns the location of a value or its nearest existing ancestor.
     fn nearest(&self, way: &[Step]) -> Option<Site> {
         (0..=way.len()).rev().find_map(|length| {
             match below(&self.object.node, &way[..length])?.supplier {
@@ -440,7 +440,7 @@ impl Route<'_, '_> {
         })
     }
 
-    /// Refuses a value for what supplies it.
+    /// Refuses a value because of its supplier.
     pub(super) fn foreign(&mut self, supplier: &Supplier, way: &[Step]) -> Result<Stop, ReadError> {
         let (by, site) = match supplier {
             Supplier::Document(site) => ("another document", Some(*site)),
@@ -481,7 +481,7 @@ impl Route<'_, '_> {
         Ok(refusal.into())
     }
 
-    /// Returns the value of YAML that starts at a place of a kustomization.
+    /// Returns the YAML value that starts at a site in a kustomization.
     pub(super) fn value_at(
         &mut self,
         site: Site,
@@ -503,7 +503,7 @@ impl Route<'_, '_> {
         ))
     }
 
-    /// Returns where an input stands, and refuses one that is never written.
+    /// Returns the location of an input, and refuses a read-only one.
     pub(super) fn own_location(&mut self, site: Site, way: &[Step]) -> Result<Location, Stop> {
         let at = self.router.location(site, way)?;
         match self.router.is_writable(site) {
@@ -512,7 +512,7 @@ impl Route<'_, '_> {
         }
     }
 
-    /// Says how many replicas there shall be in the entry that says it now.
+    /// Sets the replica count in the entry that currently supplies it.
     fn count(&mut self, site: Site, way: &[Step], wanted: &Value) -> Result<(), Stop> {
         if wanted.as_u64().is_none() {
             let at = self.router.location(site, way)?;

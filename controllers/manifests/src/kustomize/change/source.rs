@@ -1,4 +1,4 @@
-//! Where values stand in texts: the way back from a place to what is written there.
+//! Maps byte offsets in a file back to documents and YAML paths.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use super::delta::Steps;
 use crate::kustomize::node::{Content, FileId, Node, Site, Supplier};
 use crate::yaml::{self, Kind, Step};
 
-/// A document of which an object was made.
+/// The source document of an object.
 #[derive(Debug)]
 pub(super) struct Source {
     node: Node,
     file: FileId,
-    /// Where its values stand. A value that aliases repeat has several ways.
+    /// Positions of its values. A value repeated by aliases has several paths.
     ways: BTreeMap<u32, Vec<Steps>>,
 }
 
@@ -22,7 +22,7 @@ impl Source {
         Self { node, file, ways }
     }
 
-    /// Returns the way to a value of this document, which is to be read at `rendered` in the build.
+    /// Returns the document path of the value that appears at `rendered` in the build.
     pub(super) fn way_to(&self, supplier: &Supplier, rendered: &[Step]) -> Option<&Steps> {
         let Supplier::Document(site) = supplier else {
             return None;
@@ -34,13 +34,13 @@ impl Source {
         }
     }
 
-    /// Returns what stands at a way.
+    /// Returns the value at a path.
     pub(super) fn at(&self, way: &[Step]) -> Option<&Node> {
         below(&self.node, way)
     }
 }
 
-/// Returns what is at a way from a value.
+/// Returns the value at a path below another value.
 pub(super) fn below<'n>(node: &'n Node, way: &[Step]) -> Option<&'n Node> {
     way.iter().try_fold(node, |node, step| match step {
         Step::Key(key) => node.get(key),
@@ -71,7 +71,7 @@ fn gather(node: &Node, way: &mut Steps, ways: &mut BTreeMap<u32, Vec<Steps>>) {
     }
 }
 
-/// Returns the document and the way to the value that starts at a byte of a text.
+/// Returns the document and path of the value that starts at a byte offset.
 pub(crate) fn way_in(text: &str, at: u32) -> Option<(usize, Steps)> {
     let composed = yaml::compose(text).ok()?;
     let at = usize::try_from(at).ok()?.checked_sub(composed.before)?;
@@ -83,7 +83,7 @@ pub(crate) fn way_in(text: &str, at: u32) -> Option<(usize, Steps)> {
 }
 
 fn find(node: &yaml::Node, at: usize, way: &mut Steps) -> bool {
-    // The way goes down first: a list and a mapping begin where the first thing in them does.
+    // Descend first: a list or mapping starts at the same offset as its first child.
     let found = match &node.kind {
         Kind::Scalar { .. } | Kind::Alias { .. } => false,
         Kind::Sequence { items, .. } => items.iter().enumerate().any(|(index, item)| {

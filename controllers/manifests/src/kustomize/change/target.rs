@@ -1,23 +1,21 @@
-//! What is said to which input.
+//! Edits of build inputs: the position to change and its new value.
 
 use model::RepoPath;
 use serde_json::Value;
 
 use super::delta::Steps;
 
-/// One input that says something else.
+/// An edit of one input.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Edit {
-    /// The input.
     pub(super) target: Target,
-    /// What it shall say.
+    /// Its new value.
     pub(super) says: DesiredValue,
 }
 
 /// An input.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Target {
-    /// The file.
     pub(super) file: RepoPath,
     /// Where in the file.
     pub(super) place: FileLocation,
@@ -30,18 +28,18 @@ pub(super) enum FileLocation {
     Value(Written),
     /// The value in the line of an `envs:` file that starts at a byte.
     Line(u32),
-    /// A line at the end of an `envs:` file that is not there yet, by its key.
+    /// A new line to append to an `envs:` file, by key.
     NewLine(String),
     /// All of the file.
     Content,
 }
 
-/// A value of YAML, written or to be written.
+/// An existing or new YAML value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Written {
     /// The document, counted from 0.
     pub(super) document: usize,
-    /// The way to the value.
+    /// The path to the value.
     pub(super) way: Steps,
     /// Which part of the value.
     pub(super) part: Part,
@@ -60,26 +58,26 @@ pub(super) enum Part {
     Items,
     /// All of it.
     Whole,
-    /// An entry of a list that is not there yet, by its name.
+    /// A new list entry, by name.
     Entry(String),
 }
 
-/// What an input shall say.
+/// The new value of an input.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum DesiredValue {
-    /// This.
+    /// Set this value.
     Value(Value),
-    /// Nothing any more.
+    /// Remove the value.
     Nothing,
-    /// These items.
+    /// Set these list items.
     Items(Vec<Placed>),
 }
 
-/// An item of a list as it shall be.
+/// An item of the desired list.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Placed {
-    /// The item that stands here.
+    /// The existing item at this index.
     Kept(usize),
-    /// This one.
+    /// A new item.
     New(Value),
 }

@@ -1,4 +1,4 @@
-//! What inputs shall say, as new bytes.
+//! Applies input edits to the bytes of a file.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -12,14 +12,14 @@ use crate::kustomize::generator::edit;
 use crate::kustomize::image_reference::ImageReference;
 use crate::yaml::{self, FieldLines, FieldPath, Step};
 
-/// Why a text does not take an edit.
+/// Why an edit cannot be applied.
 #[derive(Debug)]
 pub(super) struct Failure {
     pub(super) at: Location,
     pub(super) problem: String,
 }
 
-/// Returns the bytes of a file in which some inputs say something else. Everything else keeps its bytes.
+/// Returns the content of a file with the edits applied. All other bytes are preserved.
 pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result<Vec<u8>, Failure> {
     let values: Vec<(&Written, &DesiredValue)> = edits
         .iter()
@@ -29,7 +29,7 @@ pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result
         })
         .collect();
     let after = match values.len() {
-        0 => input(content, edits).ok_or((None, "the file cannot say the new value".to_owned())),
+        0 => input(content, edits).ok_or((None, "the file cannot express the new value".to_owned())),
         count if count == edits.len() => document(content, values),
         _ => Err((
             None,
@@ -46,7 +46,7 @@ pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result
     })
 }
 
-/// Returns where an input stands.
+/// Returns the location of an input.
 pub(super) fn place(edit: &Edit, content: &[u8]) -> Location {
     let line = match &edit.target.place {
         FileLocation::Value(written) => crate::encoding::decode(content).and_then(|text| {
@@ -69,7 +69,7 @@ pub(super) fn place(edit: &Edit, content: &[u8]) -> Location {
     }
 }
 
-/// Changes what a generator reads, from the end on, so that places hold.
+/// Edits a generator input from the end backwards, so that offsets stay valid.
 fn input(content: &[u8], edits: &[&Edit]) -> Option<Vec<u8>> {
     let mut edits = edits.to_vec();
     edits.sort_by_key(|edit| match edit.target.place {
@@ -96,7 +96,7 @@ fn input(content: &[u8], edits: &[&Edit]) -> Option<Vec<u8>> {
     })
 }
 
-/// Why a document does not take an edit, and at which field.
+/// Why a document cannot be edited, and at which field.
 type Problem = (Option<String>, String);
 
 /// Changes values of YAML.
@@ -104,7 +104,7 @@ fn document(content: &[u8], mut edits: Vec<(&Written, &DesiredValue)>) -> Result
     let text = &*crate::encoding::decode(content)
         .ok_or_else(|| (None, "the file is not text".to_owned()))?;
     let values = yaml::values(text).map_err(|error| (None, error.to_string()))?;
-    // What lies deeper and further back comes first, so that positions hold.
+    // Apply deeper and later edits first, so that positions stay valid.
     edits.sort_by(|(one, _), (other, _)| {
         let order = depth(other).cmp(&depth(one));
         order.then_with(|| one.part.cmp(&other.part))
@@ -114,12 +114,12 @@ fn document(content: &[u8], mut edits: Vec<(&Written, &DesiredValue)>) -> Result
         let value = match wanted.entry(written.document) {
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(slot) => {
-                let missing = || (None, "the document is not there".to_owned());
+                let missing = || (None, "the document does not exist".to_owned());
                 slot.insert(values.get(written.document).ok_or_else(missing)?.clone())
             }
         };
         say(value, &written.way, &written.part, says).ok_or_else(|| {
-            let problem = "the file does not have what would have to change";
+            let problem = "the file does not contain the value to change";
             (Some(spelled(&written.way)), problem.to_owned())
         })?;
     }
@@ -132,9 +132,9 @@ fn depth(written: &Written) -> (usize, &[Step]) {
     (written.way.len(), &written.way)
 }
 
-/// Says something at a way from a value; nothing where there is no such way.
+/// Applies an edit at a path below a value; `None` if the path does not exist.
 fn say(value: &mut Value, way: &[Step], part: &Part, says: &DesiredValue) -> Option<()> {
-    // A path that leads on through a string is one into an inline patch: its document, then a value of that.
+    // A path that continues through a string leads into an inline patch: first its document, then a value in it.
     let mut is_text =
         |length: &usize| find(value, &way[..*length]).is_some_and(|found| found.is_string());
     if let Some(length) = (1..way.len()).find(&mut is_text)
@@ -190,7 +190,7 @@ fn find<'v>(value: &'v mut Value, way: &[Step]) -> Option<&'v mut Value> {
     })
 }
 
-/// Finds a value, and makes the fields on the way to it that are not there.
+/// Finds a value, creating missing parent fields.
 fn make<'v>(value: &'v mut Value, way: &[Step]) -> Option<&'v mut Value> {
     way.iter().try_fold(value, |value, step| match step {
         Step::Key(key) => {

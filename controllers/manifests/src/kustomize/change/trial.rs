@@ -1,4 +1,4 @@
-//! The build with its inputs changed, compared with what is wanted (RV-2, RV-3).
+//! Verifies edits by building again and comparing the result with the desired objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,15 +17,15 @@ use crate::kustomize::overlay::Overlay;
 use crate::kustomize::{Render, Rendered, build_with};
 use crate::yaml::same;
 
-/// What an object shall be.
+/// The desired state of an object.
 pub(super) struct Expected {
     /// Its position in the build.
     pub(super) at: usize,
-    /// All of it.
+    /// The complete desired value.
     pub(super) wanted: Value,
 }
 
-/// Tries edits until those that remain do what they shall and nothing else.
+/// Tries edits until the remaining ones have the desired effect and no other.
 pub(super) struct Trial<'t> {
     pub(super) tree: FileTree<'t>,
     pub(super) root: &'t FolderPath,
@@ -35,7 +35,7 @@ pub(super) struct Trial<'t> {
     pub(super) cache: &'t mut Cache,
 }
 
-/// What remains.
+/// The edits that passed verification.
 #[derive(Default)]
 pub(super) struct Settled {
     pub(super) files: BTreeMap<RepoPath, Vec<u8>>,
@@ -43,7 +43,7 @@ pub(super) struct Settled {
     desired_changes: BTreeSet<usize>,
 }
 
-/// Either new files or why they are not given out.
+/// The new files, or why they were rejected.
 type Attempt = Result<BTreeMap<RepoPath, Vec<u8>>, Box<Refusal>>;
 
 impl Trial<'_> {
@@ -80,7 +80,7 @@ impl Trial<'_> {
         Ok(settled)
     }
 
-    /// Tries some wishes, and blames an edit where that fails.
+    /// Tries some changes, and attributes a failure to an edit.
     fn attempt(
         &mut self,
         desired_changes: &BTreeSet<usize>,
@@ -124,7 +124,7 @@ impl Trial<'_> {
         })
     }
 
-    /// Returns what a file holds that an edit was found for, and which was read therefore.
+    /// Returns the content of a file that was already read to find an edit.
     fn bytes(&self, path: &RepoPath) -> Result<Arc<[u8]>, ReadError> {
         let Some(FileEntry::Regular { content, .. }) = self.tree.files.get(path) else {
             return Ok(Arc::default());
@@ -135,7 +135,7 @@ impl Trial<'_> {
         })
     }
 
-    /// Builds again; returns what is not as it shall be, and in which field.
+    /// Builds again; returns any mismatch and its field.
     fn verify(
         &mut self,
         files: &BTreeMap<RepoPath, Vec<u8>>,
@@ -148,7 +148,7 @@ impl Trial<'_> {
         let after = match build_with(overlay.tree(), self.root, self.cache) {
             Ok(after) => after,
             Err(BuildError::Refused(issues)) => {
-                let problem = format!("the folder would not build any more: {}", issues[0]);
+                let problem = format!("the folder would no longer build: {}", issues[0]);
                 return Ok(Some((problem, None)));
             }
             Err(error) => return Err(error),
@@ -158,14 +158,14 @@ impl Trial<'_> {
             .filter_map(|wish| self.expected.get(wish))
             .map(|expected| (expected.at, &expected.wanted))
             .collect();
-        // What is wished for names its namespace by itself, so that is compared below.
+        // A desired object carries its own namespace, which is compared below.
         let is_there = |(at, (old, new)): (usize, (&Rendered, &Rendered))| {
             old.id == new.id || (wished.contains_key(&at) && old.id.is_alike(&new.id))
         };
         let pairs = self.render.objects.iter().zip(&after.objects);
         let is_same_length = self.render.objects.len() == after.objects.len();
         if !is_same_length || !pairs.enumerate().all(is_there) {
-            let problem = "the build would make other objects, or in another order";
+            let problem = "the build would produce different objects, or change their order";
             return Ok(Some((problem.to_owned(), None)));
         }
         let pairs = self.render.objects.iter().zip(&after.objects);
@@ -191,7 +191,7 @@ impl Trial<'_> {
 fn moved(object: &Rendered, is_wished: bool) -> String {
     let title = object.title();
     match is_wished {
-        true => format!("the build would not make {title} what it is"),
+        true => format!("the build would not produce the desired state of {title}"),
         false => format!("the edit would change {title} too"),
     }
 }

@@ -1,13 +1,13 @@
-//! Other values for what generators read: the text that a literal or an `envs:` file has to have.
+//! Edits the values in generator inputs: literals, `envs:` files and whole files.
 //!
-//! Every new text is read again before it is given out. What no text can say is not given out at all, and neither is a
-//! text that would change another value.
+//! Every result is verified by parsing it again. An edit is rejected if the format cannot express the value or if it
+//! would change another value.
 
 use super::source::{Line, is_key, is_literal, is_unbuildable, lines, literal, without_quotes};
 
-/// Returns a literal with another value and the quotes that it had.
+/// Returns a literal with a new value, keeping its quotes.
 ///
-/// A value that would lose quotes of its own gets a pair around it.
+/// A value that would lose its own quotes gets another pair around it.
 pub fn literal_with_value(text: &str, value: &str) -> Option<String> {
     let (key, old) = text.split_once('=')?;
     let quoted = |quote: &str| format!("{key}={quote}{value}{quote}");
@@ -26,12 +26,12 @@ pub fn new_literal(key: &str, value: &str) -> Option<String> {
     is_key(key).then_some(written)
 }
 
-/// Returns the content of a file that is a value as a whole.
+/// Returns the content of a `files:` input that yields this value.
 pub fn content_with_value(value: &str) -> Option<Vec<u8>> {
     (!is_unbuildable(value)).then(|| value.as_bytes().to_vec())
 }
 
-/// Returns an `envs:` file in which the line that starts at a byte has another value.
+/// Returns an `envs:` file with a new value in the line that starts at a byte offset.
 pub fn env_with_value(content: &[u8], start: u32, value: &str) -> Option<Vec<u8>> {
     let before = lines(content).ok()?;
     let at = position(&before, start)?;
@@ -63,7 +63,7 @@ pub fn env_without(content: &[u8], start: u32) -> Option<Vec<u8>> {
     says(&written, &wanted).then_some(written)
 }
 
-/// Returns an `envs:` file with another line at its end, which has a line break where the last one has one.
+/// Appends a line to an `envs:` file. It ends in a line break if the previous last line did.
 pub fn env_with_new_line(content: &[u8], key: &str, value: &str) -> Option<Vec<u8>> {
     let before = lines(content).ok()?;
     let line_break: &[u8] = if content.windows(2).any(|pair| pair == b"\r\n") {

@@ -1,9 +1,9 @@
-//! What an entry of `configMapGenerator:` generates, and how its inputs say something else.
+//! Evaluates `configMapGenerator:` entries and edits their inputs.
 //!
-//! The content of the inputs is given; nothing is read here. Names with a hash of the content and the behaviours
-//! `merge` and `replace` are refused before an entry gets here.
+//! The caller provides the content of the inputs. Hash suffixes and the behaviours `merge` and `replace` are refused
+//! before an entry gets here.
 //!
-//! Reading order: [`generate`]; `source` (how keys and values are read out of the inputs); [`edit`] (the way back).
+//! Reading order: [`generate`]; `source` (parsing keys and values); [`edit`] (writing them back).
 
 pub mod edit;
 mod source;
@@ -20,19 +20,19 @@ use thiserror::Error;
 pub use self::source::{SourceProblem, file_source};
 use super::node::{Content, FileId, Node, Site, Supplier};
 
-/// A text of a kustomization, and where it stands.
+/// A string from a kustomization, with its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Text {
-    /// What it says.
+    /// The string.
     pub value: String,
-    /// Where it stands.
+    /// Its position.
     pub site: Site,
 }
 
 /// An entry of `configMapGenerator:`.
 #[derive(Debug, Clone)]
 pub struct GeneratorEntry<'b> {
-    /// Where the entry stands.
+    /// The position of the entry.
     pub site: Site,
     /// The name of the object.
     pub name: Text,
@@ -42,59 +42,57 @@ pub struct GeneratorEntry<'b> {
     pub literals: Vec<Text>,
     /// Files with a key and a value on each line.
     pub envs: Vec<Input<'b>>,
-    /// Files that are a value as a whole.
+    /// Files whose whole content is one value, optionally with a key before the path.
     pub files: Vec<Input<'b>>,
-    /// What the entry says of its own object.
+    /// The entry's own `options:`.
     pub options: GeneratorOptions,
 }
 
 /// A file that a generator reads.
 #[derive(Debug, Clone)]
 pub struct Input<'b> {
-    /// What the kustomization says: a path, for a value perhaps with a key before it.
+    /// The item in the kustomization: a path or, in `files:`, also `key=path`.
     pub spec: Text,
-    /// The file.
     pub file: FileId,
-    /// What it holds.
+    /// The content of the file.
     pub bytes: &'b [u8],
 }
 
-/// What an entry, or `generatorOptions:` for all of them, says of generated objects.
+/// An entry's `options:`, or the shared `generatorOptions:`.
 #[derive(Debug, Clone, Default)]
 pub struct GeneratorOptions {
-    /// Labels for them.
+    /// Labels to add to generated objects.
     pub labels: BTreeMap<String, Text>,
-    /// Annotations for them.
+    /// Annotations to add to generated objects.
     pub annotations: BTreeMap<String, Text>,
-    /// Where it says that they never change.
+    /// The position of `immutable: true`, if set.
     pub immutable: Option<Site>,
 }
 
-/// Why an entry generates nothing.
+/// A generator problem and its position.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{problem}")]
 pub struct GeneratorError {
-    /// Where the cause stands.
+    /// The position of the cause.
     pub site: Site,
-    /// The cause.
     pub problem: GeneratorProblem,
 }
 
-/// What is wrong with an entry.
+/// Why a generator entry is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum GeneratorProblem {
     /// The name is empty.
     #[error("an entry of configMapGenerator needs a name")]
     NoName,
     /// Two inputs have the same key.
-    #[error("the key `{0}` is given twice; take one of the two out")]
+    #[error("duplicate key `{0}`; remove one of the two")]
     RepeatedKey(String),
     /// An input does not have the form that it needs.
     #[error(transparent)]
     Source(SourceProblem),
 }
 
-/// Generates the object of an entry. The entry's own options win over those that all entries share.
+/// Generates the object of an entry. The entry's own options override the shared ones.
 ///
 /// # Errors
 /// Returns what kustomize would not generate either.
@@ -150,7 +148,7 @@ fn joined(
     joined
 }
 
-/// Returns what is text, and what is not.
+/// Splits the values into text and binary data.
 fn data(entry: &GeneratorEntry<'_>) -> Result<(Fields, Fields), GeneratorError> {
     let mut data = Fields::default();
     let mut binary_data = Fields::default();
@@ -182,7 +180,7 @@ fn data(entry: &GeneratorEntry<'_>) -> Result<(Fields, Fields), GeneratorError> 
     Ok((data, binary_data))
 }
 
-/// The fields of a mapping that is being made.
+/// Builder for the fields of a mapping.
 #[derive(Default)]
 struct Fields(BTreeMap<String, Node>);
 
@@ -192,7 +190,7 @@ impl Fields {
         self.0.insert(key.to_owned(), Node { supplier, content });
     }
 
-    /// Puts a mapping, unless it is empty.
+    /// Inserts a mapping, unless it is empty.
     fn nest(&mut self, key: &str, fields: Self, supplier: Supplier) {
         if !fields.0.is_empty() {
             self.0.insert(key.to_owned(), fields.into_node(supplier));

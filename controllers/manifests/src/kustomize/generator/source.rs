@@ -1,4 +1,4 @@
-//! How keys and values are read out of literals, lines and files.
+//! Parses keys and values from a generator's literals, `envs:` lines and files.
 
 use std::ops::Range;
 
@@ -9,22 +9,22 @@ use crate::kustomize::node::{FileId, Site, Supplier};
 use crate::kustomize::scalar::resolve;
 use crate::yaml::Meaning;
 
-/// Kustomize stops reading a file, and says nothing, at a line that is longer.
+/// Kustomize silently stops reading a file at a longer line.
 const LONGEST_LINE: usize = 65_535;
 
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// What is wrong with an input.
+/// Why a generator input is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SourceProblem {
     /// A literal is not a key, an equals sign and a value.
-    #[error("the literal `{0}` is no `key=value`")]
+    #[error("the literal `{0}` is not of the form `key=value`")]
     Literal(String),
     /// A `files:` item with an equals sign has nothing before it, nothing behind it, or another one.
     #[error("`{0}` is neither a path nor a `key=path`")]
     File(String),
     /// A line of an `envs:` file is not UTF-8.
-    #[error("line {0} is no text in UTF-8")]
+    #[error("line {0} is not valid UTF-8")]
     LineBytes(usize),
     /// A line of an `envs:` file is too long.
     #[error(
@@ -36,19 +36,19 @@ pub enum SourceProblem {
         "the value of `{0}` has several lines and begins with a tab, which kustomize cannot build; begin it with something else"
     )]
     TabFirst(String),
-    /// A literal holds a character that kustomize does not get through its own text.
+    /// A literal contains a character that does not survive kustomize's own serialization.
     #[error(
-        "the literal `{0}` holds a control character that kustomize loses or stops at; put the value into a file"
+        "the literal `{0}` contains a control character that kustomize drops or rejects; put the value into a file"
     )]
     Character(String),
-    /// A key that no ConfigMap can have, or that kustomize takes for something else than text.
+    /// An invalid ConfigMap key, or one that kustomize does not read as a string.
     #[error("`{0}` cannot be a key of a ConfigMap")]
     Key(String),
 }
 
-/// Whether kustomize fails at a text: it writes it into a block without saying how far that is indented.
+/// Whether kustomize fails on a string, because it writes a block scalar without an indentation indicator.
 ///
-/// A few characters in the text would save it, which nobody should rely on.
+/// Certain characters in the string would avoid the failure, but that is not relied on.
 pub(super) fn is_unbuildable(value: &str) -> bool {
     value.starts_with('\t') && value.contains('\n')
 }
@@ -135,7 +135,7 @@ fn site(file: FileId, at: usize) -> Site {
     Site { file, at }
 }
 
-/// Takes an item of `files:` apart into its key and its path.
+/// Splits an item of `files:` into its key and its path.
 ///
 /// # Errors
 /// Returns an item that kustomize does not understand.
@@ -154,13 +154,13 @@ fn base_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-/// Takes a literal apart into its key and its value.
+/// Splits a literal into its key and its value.
 pub(super) fn literal(text: &str) -> Option<(&str, &str)> {
     let (key, value) = text.split_once('=')?;
     (!key.is_empty()).then(|| (key, without_quotes(value).unwrap_or(value)))
 }
 
-/// Returns what a pair of quotes surrounds, where there is one.
+/// Strips a surrounding pair of quotes, if any.
 pub(super) fn without_quotes(value: &str) -> Option<&str> {
     let between = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
     between('"').or_else(|| between('\''))
@@ -173,7 +173,7 @@ pub(super) struct Line<'b> {
     pub(super) value: &'b str,
     /// Where the line starts.
     pub(super) start: usize,
-    /// Where the key stands in the file.
+    /// The position of the key in the file.
     pub(super) key_range: Range<usize>,
     /// Where the value ends, which is before the line break.
     pub(super) end: usize,

@@ -1,27 +1,27 @@
-//! What a patch orders rather than says: `$patch` and its kin.
+//! Strategic-merge directives such as `$patch`.
 
 use super::text::text;
 use super::{MergeProblem, is_empty};
 use crate::kustomize::node::{Content, Node, Supplier};
 
-/// The key whose value is an order.
+/// The key of a directive.
 pub(super) const DIRECTIVE: &str = "$patch";
 
-/// Orders that the strategic merge of Kubernetes knows and kustomize does not: it writes them into the object.
+/// Directives that Kubernetes supports and kustomize does not: it writes them into the object.
 const NOT_HONOURED: [&str; 3] = [
     "$setElementOrder",
     "$deleteFromPrimitiveList",
     "$retainKeys",
 ];
 
-/// What is to be done with the value that a patch lies over.
+/// How a patch value is combined with the base value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Directive {
     /// The two are merged.
     Merge,
-    /// Only what the patch says stays.
+    /// The patch replaces the base.
     Replace,
-    /// Nothing stays.
+    /// The value is deleted.
     Delete,
 }
 
@@ -35,7 +35,7 @@ impl Directive {
         }
     }
 
-    /// Returns what a mapping orders.
+    /// Returns the directive of a mapping.
     pub(super) fn of_mapping(patch: &Node) -> Result<Self, MergeProblem> {
         match patch.get(DIRECTIVE) {
             Some(order) => Self::read(&text(order)),
@@ -43,9 +43,9 @@ impl Directive {
         }
     }
 
-    /// Takes the element that is an order, and nothing else, out of a list and returns the order.
+    /// Removes the element that consists only of a directive from a list, and returns the directive.
     ///
-    /// An element with more than the order is about itself, and hides an order for the list that follows it.
+    /// A directive in an element with other keys applies to that element, and hides any later directive for the list.
     pub(super) fn take_of_list(elements: &mut Vec<Node>) -> Result<Self, MergeProblem> {
         let first = elements.iter().find_map(|element| match &element.content {
             Content::Mapping(fields) => {
@@ -64,7 +64,7 @@ impl Directive {
     }
 }
 
-/// Finds a directive of a patch that kustomize knows nothing of, and returns its name and what holds it.
+/// Finds a directive that kustomize does not support, and returns its name and the node that contains it.
 pub(super) fn unknown(patch: &Node) -> Option<(String, &Node)> {
     find(patch, &|key, _| {
         let name = key.split('/').next().unwrap_or(key);

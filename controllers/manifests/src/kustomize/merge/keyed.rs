@@ -1,8 +1,8 @@
-//! Lists that are merged element by element.
+//! Merges lists by merge key.
 //!
-//! Kustomize looks elements up by the text of their keys, and its rules for elements that lack one of several keys
-//! (a port without a protocol) have surprising ends: such an element of the base replaces the one of the patch. They
-//! are followed to the letter here, because what an applier applies is what kustomize says.
+//! Kustomize compares keys as strings, and its rules for elements that lack one of several keys (a port without a
+//! protocol) are surprising: such an element of the base replaces the one of the patch. They are reproduced exactly,
+//! because appliers apply what kustomize outputs.
 
 use super::directive::DIRECTIVE;
 use super::shape::{Fields, Shape};
@@ -10,10 +10,10 @@ use super::text::text;
 use super::{MergeError, MergeProblem, Merger, PatchLayer, is_empty};
 use crate::kustomize::node::{Content, Node};
 
-/// The texts of some keys of an element, in the order of the keys.
+/// The key values of an element as strings, in key order.
 type Texts = Vec<String>;
 
-/// Some of the keys of a list with the texts that are looked for.
+/// Merge keys with the values to search for.
 struct Wanted<'k> {
     keys: &'k [&'k str],
     texts: Texts,
@@ -72,7 +72,7 @@ impl Merger<'_> {
         Ok(merged)
     }
 
-    /// Refuses an element that nothing tells apart, which kustomize would lose or give to another one.
+    /// Refuses an element without a merge key, which kustomize would drop or merge into another one.
     fn check_key(&self, element: &Node, keys: &[String]) -> Result<(), MergeError> {
         let is_missing = |key: &String| match element.get(key) {
             Some(value) => value.is_null() || (keys.first() == Some(key) && text(value).is_empty()),
@@ -90,7 +90,7 @@ impl Merger<'_> {
 }
 
 impl Wanted<'_> {
-    /// Finds the first element that has each text that is not empty.
+    /// Finds the first element that matches every non-empty key value.
     fn find(&self, elements: &[Node]) -> Option<usize> {
         let pairs = self.keys.iter().zip(&self.texts);
         let all_empty = self.texts.iter().all(String::is_empty);
@@ -105,8 +105,8 @@ impl Wanted<'_> {
         })
     }
 
-    /// Whether an element has every key with the text that is looked for, or any text where that is empty. What is
-    /// looked for may end before the keys do.
+    /// Whether an element has every key with the searched value; an empty value matches any. There may be fewer values
+    /// than keys.
     fn covers(&self, element: &Node) -> bool {
         self.keys.iter().zip(&self.texts).all(|(key, wanted)| {
             element
@@ -149,7 +149,7 @@ fn append(merged: &mut Vec<Node>, element: Node, keys: &[&str]) {
     wanted.set(merged, element);
 }
 
-/// Returns the texts of the keys of each element, the same ones once.
+/// Returns the distinct key values of the elements.
 fn distinct<'n>(elements: impl Iterator<Item = &'n Node>, keys: &[String]) -> Vec<Texts> {
     let mut found: Vec<Texts> = Vec::new();
     for element in elements {
@@ -164,7 +164,7 @@ fn distinct<'n>(elements: impl Iterator<Item = &'n Node>, keys: &[String]) -> Ve
     found
 }
 
-/// Makes texts equal that differ only in what one of them lacks.
+/// Unifies key values that differ only in a key that one of them lacks.
 fn unify(found: &mut [Texts]) {
     for one in 0..found.len() {
         for other in 0..found.len() {
@@ -195,7 +195,7 @@ fn used_keys(found: &[Texts], keys: &[String]) -> Vec<usize> {
     }
 }
 
-/// Merges two lists of scalars that hold each only once: the patch's first, then what else the base has.
+/// Merges two lists of scalars as sets: the patch's first, then the rest of the base.
 pub(super) fn set(base: Vec<Node>, patch: &[Node]) -> Result<Vec<Node>, MergeProblem> {
     let mut merged: Vec<Node> = Vec::new();
     let from_base = base.iter().map(|element| (element, true));

@@ -1,14 +1,14 @@
-//! Strategic merge: what kustomize makes of an object and a patch.
+//! Strategic merge patches, as kustomize applies them.
 //!
-//! Mappings are merged key by key, lists of built-in kinds element by element where their type says so, anything else
-//! is replaced, and a null takes a key away. What the patch wrote keeps the suppliers of the patch, what it did not
-//! touch keeps its own. Whether a patch matches an object is not decided here.
+//! Mappings are merged by key, lists of built-in kinds by element if their schema says so, and anything else is
+//! replaced. A null removes a key. Values from the patch keep the patch as their supplier; untouched values keep
+//! theirs. The caller decides whether a patch matches an object.
 //!
-//! An object is settled as a whole when a patch touches any of it: repeated elements of merged lists become one, and
-//! a key whose value is written as nothing goes.
+//! Any patch normalizes the whole object: duplicate elements of merged lists collapse, and keys with an implicit null
+//! are dropped.
 //!
-//! Reading order: [`merge`]; `shape` (which lists are merged by what), `keyed` (how), `directive` (what a patch can
-//! order), `text` (where the way a value is written decides).
+//! Reading order: [`merge`]; `shape` (merge keys), `keyed` (list merging), `directive` (`$patch`), `text` (where YAML
+//! style matters).
 
 mod directive;
 mod keyed;
@@ -26,19 +26,17 @@ use self::shape::Shape;
 pub use self::text::Texts;
 use super::node::{Content, Node, Site, Supplier};
 
-/// What an object is.
+/// The API type of an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupVersionKind {
     /// The group; empty for the core group.
     pub group: String,
-    /// The version.
     pub version: String,
-    /// The kind.
     pub kind: String,
 }
 
 impl GroupVersionKind {
-    /// Returns the version as documents write it, with the group before it.
+    /// Returns the `apiVersion`: `group/version`, or only the version for the core group.
     pub fn api_version(&self) -> String {
         if self.group.is_empty() {
             self.version.clone()
@@ -48,12 +46,12 @@ impl GroupVersionKind {
     }
 }
 
-/// What a patch left of an object.
+/// Whether an object survives a patch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Merged {
     /// The object is still there.
     Kept,
-    /// The patch takes the whole object away.
+    /// The patch deletes the object.
     Deleted,
 }
 
@@ -78,7 +76,7 @@ pub(crate) fn merge_keys(
     Some(found)
 }
 
-/// Says whether a patch takes the object away that it is for.
+/// Whether a patch deletes its object.
 pub(crate) fn is_delete(patch: &Node) -> bool {
     matches!(Directive::of_mapping(patch), Ok(Directive::Delete))
 }
@@ -87,27 +85,26 @@ pub(crate) fn is_delete(patch: &Node) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("the patch cannot be merged at `{path}`: {problem}")]
 pub struct MergeError {
-    /// Where in the object, as keys joined by dots; a list's elements have no place of their own. Empty for the
-    /// object as a whole.
+    /// The dot-separated field path, without list indices. Empty for the whole object.
     pub path: String,
-    /// Where the value stands that is in the way.
+    /// The position of the offending value.
     pub site: Option<Site>,
-    /// What is wrong there.
+    /// The cause.
     pub problem: MergeProblem,
 }
 
-/// What is wrong with a patch at some place.
+/// The kinds of merge failure.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MergeProblem {
     /// A directive that kustomize would write into the object.
     #[error(
-        "kustomize does not follow the directive `{0}` there but writes it into the object; take it out"
+        "kustomize does not support the directive `{0}` there and would write it into the object; remove it"
     )]
     NotHonoured(String),
-    /// A `$patch` that nobody knows.
-    #[error("the directive `$patch` is `delete`, `replace` or `merge`, not `{0}`")]
+    /// An unknown `$patch` value.
+    #[error("the directive `$patch` must be `delete`, `replace` or `merge`, not `{0}`")]
     UnknownDirective(String),
-    /// The two are of different kinds.
+    /// The object and the patch have different types.
     #[error("the object has {base} there and the patch {patch}")]
     Mismatch {
         /// What the object has.
@@ -116,19 +113,19 @@ pub enum MergeProblem {
         patch: &'static str,
     },
     /// An element of a list that is merged by a key does not have it.
-    #[error("an element of the list has no `{0}`, by which its elements are told apart")]
+    #[error("an element of the list lacks the merge key `{0}`")]
     NoKey(String),
-    /// A text that begins with a tab takes the place of a block, in which kustomize cannot write it.
+    /// A string that begins with a tab replaces a block scalar, which kustomize cannot write.
     #[error(
-        "the object has a block of text there, in which kustomize cannot write one that begins with a tab"
+        "the object has a block scalar there, which kustomize cannot replace with a string that begins with a tab"
     )]
     TabFirst,
     /// An element of a list that is merged as a set is no text or number.
-    #[error("an element of the list is of the wrong kind")]
+    #[error("an element of the list has the wrong type")]
     Element,
 }
 
-/// Merges a patch into an object of a kind, which keeps its apiVersion, kind, name and namespace.
+/// Merges a patch into an object, preserving its apiVersion, kind, name and namespace.
 ///
 /// # Errors
 /// Returns the first value of the patch that kustomize cannot merge, or merges into something nobody means. The
@@ -148,7 +145,7 @@ pub fn merge(
     }
     match Directive::of_mapping(patch).map_err(|problem| merger.fail(patch, problem))? {
         Directive::Delete => return Ok(Merged::Deleted),
-        // Kustomize makes the replacement and forgets it.
+        // Kustomize computes the replacement and then discards it.
         Directive::Replace => return Ok(Merged::Kept),
         Directive::Merge => {}
     }
@@ -166,10 +163,10 @@ pub fn merge(
     }
 }
 
-/// What lies over a base.
+/// The value merged over a base.
 #[derive(Debug, Clone, Copy)]
 enum PatchLayer<'p> {
-    /// Nothing: the base is only settled.
+    /// None: the base is only normalized.
     Nothing,
     /// The base itself, because it was taken from the patch.
     Itself,
@@ -178,7 +175,7 @@ enum PatchLayer<'p> {
 }
 
 impl PatchLayer<'_> {
-    /// Whether a mapping takes the place of what it lies over.
+    /// Whether a mapping replaces the base value.
     fn replaces(self) -> bool {
         let Self::Patch(patch) = self else {
             return false;
@@ -193,7 +190,7 @@ struct Merger<'m> {
 }
 
 impl Merger<'_> {
-    /// Merges one value; nothing stays where a null takes it away.
+    /// Merges one value; a null deletes it.
     fn walk(
         &mut self,
         base: Option<Node>,
@@ -397,7 +394,7 @@ impl Merger<'_> {
     }
 }
 
-/// What an object is called, which no patch changes.
+/// The identity fields of an object, which no patch changes.
 struct Identity {
     top: Vec<(&'static str, Option<Node>)>,
     metadata: Option<Node>,
@@ -443,7 +440,7 @@ impl Identity {
     }
 }
 
-/// Returns the shape of an object that stands where none is known.
+/// Returns the shape of an embedded object at a position without a schema.
 fn own_shape(node: &Node) -> Option<Shape> {
     let api_version = node.get("apiVersion")?.as_str()?;
     Shape::of_kind(api_version, node.get("kind")?.as_str()?)

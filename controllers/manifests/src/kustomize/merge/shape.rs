@@ -1,7 +1,7 @@
-//! Which lists are merged element by element, by type: the published OpenAPI that kustomize carries with it.
+//! List merge strategies by type, from the OpenAPI schema that kustomize embeds.
 //!
-//! The record is what `cargo xtask generate` takes from the library of the kustomize that we follow. A type that
-//! stands in no line has no such list below it, and neither has a kind that is not built in.
+//! `cargo xtask generate` extracts the table from the kustomize version that we model. Unlisted types and custom kinds
+//! have no merged lists.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -13,7 +13,7 @@ static BUILTIN: LazyLock<Types> = LazyLock::new(|| {
         .expect("because a test reads the record that is compiled in")
 });
 
-/// What is known of the value at some place.
+/// The merge schema of a value.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Shape {
     /// A mapping with these fields.
@@ -25,7 +25,7 @@ pub(super) enum Shape {
         keys: &'static [String],
         element: Option<&'static Fields>,
     },
-    /// A list of scalars that holds each only once.
+    /// A list of scalars that is merged as a set.
     Set,
 }
 

@@ -1,17 +1,17 @@
-//! How a value is written: kustomize merges nodes of YAML, and what they look like decides in two places.
+//! Access to YAML scalar styles, which affect kustomize's merge in two cases.
 
 use serde_json::Value;
 
 use super::MergeProblem;
 use crate::kustomize::node::{Content, Node, Site, Supplier};
 
-/// The files of a render, as they are written.
+/// Provides the source text of a render's files.
 pub trait Texts {
-    /// Returns the text of a file from a place on; nothing where there is no such place.
+    /// Returns the text of a file from a site on, if the site exists.
     fn text_from(&self, site: Site) -> &[u8];
 }
 
-/// Returns the text of a scalar, which is what keys are compared by. What is no scalar has none.
+/// Returns a scalar as a string, for comparing keys. `None` for other nodes.
 pub(super) fn text(node: &Node) -> String {
     match &node.content {
         Content::Scalar(Value::String(text)) => text.clone(),
@@ -20,7 +20,7 @@ pub(super) fn text(node: &Node) -> String {
     }
 }
 
-/// Whether a null is written out; what is written as nothing disappears from an object that is patched.
+/// Whether a null is explicit. Implicit nulls disappear from a patched object.
 pub(super) fn is_written_null(node: &Node, texts: &dyn Texts) -> bool {
     let written = written(node, texts);
     let words: [&[u8]; 4] = [b"~", b"null", b"Null", b"NULL"];

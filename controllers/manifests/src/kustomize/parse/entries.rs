@@ -28,7 +28,7 @@ pub struct ImageEntry {
 pub struct ReplicaEntry {
     /// The name of the workload.
     pub name: Located<String>,
-    /// How many there shall be; the place is that of the entry where it does not say.
+    /// The replica count; located at the entry itself if `count` is absent.
     pub count: Located<i64>,
 }
 
@@ -87,8 +87,8 @@ fn image<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<ImageEntry> {
                 Feature::Images,
                 item.value,
                 &format!("{}.name", item.way),
-                format!("the name of the image is no valid expression: {problem}"),
-                "write the name of the image as it stands in the manifests",
+                format!("the image name is not a valid regular expression: {problem}"),
+                "write the image name as it appears in the manifests",
             );
             None
         }
@@ -109,7 +109,7 @@ fn nameless<'a>(reader: &mut Reader<'a>, feature: Feature, item: &Field<'a>) {
         item.value,
         &item.way,
         format!("{} has no name", item.way),
-        "say what the entry is for in its name",
+        "set the name of the entry",
     );
 }
 
@@ -134,8 +134,8 @@ fn replica<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<ReplicaEntry
                     Feature::Replicas,
                     field.value,
                     &field.way,
-                    format!("{} is not a whole number from 0 on", field.way),
-                    "write how many replicas there shall be",
+                    format!("{} is not a non-negative integer", field.way),
+                    "set the number of replicas",
                 ),
             },
             _ => reader.unknown(Feature::Replicas, &field),

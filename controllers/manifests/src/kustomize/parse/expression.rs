@@ -1,24 +1,24 @@
-//! Expressions that stand for several names, as far as two dialects agree on them.
+//! Regular expressions for names, limited to the syntax on which Go and Rust agree.
 //!
-//! Kustomize takes the dialect of Go. What another dialect reads otherwise is refused, so that no expression ever
-//! means one thing here and another one there.
+//! Kustomize uses Go's dialect. Syntax that the two read differently is refused, so that an expression always means the
+//! same here as in kustomize.
 
 use regex::bytes::{Regex, RegexBuilder};
 
-/// An expression that is ready to be matched.
+/// A compiled expression.
 #[derive(Debug, Clone)]
 pub(crate) struct Expression(Kind);
 
 #[derive(Debug, Clone)]
 enum Kind {
-    /// The name of an image without anything special but dots, as most are: one is matched a hundred times as fast as
-    /// an expression is made ready.
+    /// An image name whose only special characters are dots, as most are. Matching it directly is a hundred times
+    /// faster than compiling it.
     Image(Box<[u8]>),
     /// Anything else.
     Regex(Regex),
 }
 
-/// What may stand behind the name of an image.
+/// The optional suffix of an image name.
 const TAG_AND_DIGEST: &str = "(:[a-zA-Z0-9_.{}-]*)?(@sha256:[a-zA-Z0-9_.{}-]*)?$";
 
 impl Expression {
@@ -28,7 +28,7 @@ impl Expression {
             return Ok(Self(Kind::Image(name.as_bytes().into())));
         }
         check(name)?;
-        // On its own first, so that a parenthesis too many cannot close what is added.
+        // Validate it alone first, so that an extra parenthesis cannot close the group that is added.
         compile(name)?;
         compile(&format!("^{name}{TAG_AND_DIGEST}")).map(|regex| Self(Kind::Regex(regex)))
     }
@@ -68,7 +68,7 @@ fn is_image(name: &[u8], text: &[u8]) -> bool {
     rest.is_empty()
 }
 
-/// Takes away what a tag or a digest is made of.
+/// Strips the characters of a tag or digest.
 fn without_word(text: &[u8]) -> &[u8] {
     let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"_.{}-".contains(byte);
     let end = text.iter().position(|byte| !is_part(byte));
@@ -98,7 +98,7 @@ fn check(pattern: &str) -> Result<(), String> {
             (b'\\', Some(escaped)) => {
                 let known = b"dDwWsSbBnrtfv".contains(&escaped) || escaped.is_ascii_punctuation();
                 if !known || matches!(escaped, b'<' | b'>') {
-                    return Err("it has an escape that is not understood".to_owned());
+                    return Err("it has an unsupported escape sequence".to_owned());
                 }
                 at += 1;
             }

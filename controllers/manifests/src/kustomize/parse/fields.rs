@@ -1,4 +1,4 @@
-//! The fields of a kustomization file, one after the other.
+//! Parses the top-level fields of a kustomization file.
 
 use model::{Actor, Location, RepoPath};
 
@@ -12,8 +12,7 @@ const KIND: &str = "Kustomization";
 const COMPONENT_API_VERSION: &str = "kustomize.config.k8s.io/v1alpha1";
 const COMPONENT_KIND: &str = "Component";
 
-/// What kustomize knows and is not modelled: the fields, what they hold, and what takes their place, where something
-/// can.
+/// Unsupported kustomize fields, with their types and their replacements, if any.
 const UNMODELLED: [(&str, Shape, &str); 17] = [
     ("buildMetadata", Shape::List, ""),
     ("configurations", Shape::List, ""),
@@ -34,7 +33,7 @@ const UNMODELLED: [(&str, Shape, &str); 17] = [
     ("vars", Shape::List, ""),
 ];
 
-/// Reads a kustomization file. What is wrong with it is kept in the result.
+/// Parses a kustomization file. Problems are collected in the result.
 pub(crate) fn parse(path: &RepoPath, bytes: &[u8]) -> Kustomization {
     let unreadable = |line, message: String, remedy: &str| Kustomization {
         issues: vec![Issue::of_author(
@@ -84,7 +83,7 @@ fn check_documents(reader: &mut Reader<'_>, documents: &[Document]) {
             Feature::Unparseable,
             &second.root,
             "",
-            "the file holds several documents, and kustomize reads the first one only",
+            "the file contains several documents, and kustomize reads only the first",
             "leave one document in the file, and move objects to files of their own",
         );
     }
@@ -226,7 +225,7 @@ fn metadata<'a>(reader: &mut Reader<'a>, field: &Field<'a>) {
 /// Reports a field that kustomize knows and this module does not, by its own name.
 fn unmodelled<'a>(reader: &mut Reader<'a>, field: &Field<'a>, key: &'static str, instead: &str) {
     let remedy = match instead {
-        "" => format!("take {key} out, or point spec.path at a folder without it"),
+        "" => format!("remove {key}, or point spec.path at a folder without it"),
         instead => format!("write it under {instead}:"),
     };
     let at = reader.location(field.value, &field.way);
@@ -235,24 +234,24 @@ fn unmodelled<'a>(reader: &mut Reader<'a>, field: &Field<'a>, key: &'static str,
         ..Issue::of_author(
             Feature::Field(key),
             at,
-            format!("{key} is not understood yet"),
+            format!("{key} is not supported yet"),
             remedy,
         )
     });
 }
 
-/// What a field holds.
+/// The type of a field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
     Text,
     List,
     Mapping,
-    /// A mapping that says something even where it is empty.
+    /// A mapping that has an effect even when empty.
     Order,
 }
 
 impl Shape {
-    /// Says whether a value says nothing, so that its field is as good as absent.
+    /// Whether a value is empty, so that its field counts as absent.
     pub(super) fn is_absent(self, node: &Node) -> bool {
         let is_empty = match &node.kind {
             Kind::Scalar { .. } => self == Self::Text && as_text(node) == Some(""),
@@ -264,7 +263,7 @@ impl Shape {
     }
 }
 
-/// Gives every issue of a file the actor of the one that the fewest can settle.
+/// Assigns the most restrictive actor among a file's issues to all of them.
 fn blame_the_least_able(issues: &mut [Issue]) {
     if let Some(actor) = issues.iter().map(|issue| issue.actor).max() {
         issues.iter_mut().for_each(|issue| issue.actor = actor);

@@ -18,9 +18,9 @@ pub struct ConfigMapEntry {
     pub namespace: Option<Located<String>>,
     /// Items of the form `key=value`.
     pub literals: Vec<Located<String>>,
-    /// Files whose content is a value, some with a key before them.
+    /// Files whose whole content is one value, optionally with a key before the path.
     pub files: Vec<Located<String>>,
-    /// Files with a key and a value in each line; a single `env:` is the last of them.
+    /// Files with a key and a value on each line; a legacy `env:` comes last.
     pub envs: Vec<Located<String>>,
     /// The entry's own options.
     pub options: GeneratorOptions,
@@ -29,13 +29,13 @@ pub struct ConfigMapEntry {
 /// Options of generated objects.
 #[derive(Debug, Clone, Default)]
 pub struct GeneratorOptions {
-    /// Labels for them.
+    /// Labels to add to generated objects.
     pub labels: Pairs,
-    /// Annotations for them.
+    /// Annotations to add to generated objects.
     pub annotations: Pairs,
-    /// Whether the name has no hash of the content.
+    /// Whether the content hash suffix is disabled.
     pub disable_name_suffix_hash: bool,
-    /// Where it says that the content never changes.
+    /// The position of `immutable: true`, if set.
     pub immutable: Option<Located<bool>>,
 }
 
@@ -101,8 +101,8 @@ fn behavior<'a>(reader: &mut Reader<'a>, field: &Field<'a>) {
         ..Issue::of_author(
             Feature::ConfigMapGenerator,
             at,
-            format!("the behavior {:?} is not understood yet", text.value),
-            "take behavior out, and the object that it changes as well",
+            format!("the behavior {:?} is not supported yet", text.value),
+            "remove behavior, and the object that it changes as well",
         )
     });
 }
@@ -143,7 +143,8 @@ pub(super) fn check_names(reader: &mut Reader<'_>, kustomization: &Kustomization
             Feature::ConfigMapGenerator,
             at,
             format!(
-                "the name of the generated {:?} gets a hash of its content, which no live object follows",
+                "the name of the generated {:?} gets a content hash suffix, so changes to the live object cannot be \
+                 written back",
                 entry.name.value
             ),
             "set disableNameSuffixHash: true in generatorOptions or in the entry's options",

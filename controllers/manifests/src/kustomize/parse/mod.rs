@@ -1,10 +1,10 @@
-//! A kustomization file as a value: what is modelled, with its places, and the name of everything that is not.
+//! Parses a kustomization file into its supported fields, with positions, and issues for everything else.
 //!
-//! A kustomization is read as Kubernetes reads YAML, strictly: an unknown field, a value of another type or a key
-//! that stands twice refuses it. All that is wrong with a file is reported at once.
+//! The file is read as Kubernetes reads YAML, strictly: an unknown field, a wrong type or a duplicate key refuses it.
+//! All problems of a file are reported at once.
 //!
-//! Reading order: the types here, `reader` (typed fields), `fields` (one field of the file after another),
-//! `entries` (images, replicas, labels), `patch` and `generator`, `expression` (what stands for several names).
+//! Reading order: the types here, `reader` (typed fields), `fields` (top-level fields), `entries` (images, replicas,
+//! labels), `patch` and `generator`, `expression` (regular expressions).
 
 mod entries;
 mod expression;
@@ -25,10 +25,9 @@ use super::issue::Issue;
 /// The names that a kustomization file may have, in the order in which they are looked for.
 pub const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
-/// A value of the file and where it stands.
+/// A value with its position in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Located<T> {
-    /// The value.
     pub value: T,
     /// Where it starts, in bytes from the start of the file.
     pub at: u32,
@@ -36,10 +35,10 @@ pub struct Located<T> {
     pub line: u32,
 }
 
-/// Keys with texts, in the order of the file.
+/// String key-value pairs, in file order.
 pub type Pairs = Vec<(String, Located<String>)>;
 
-/// What a kustomization file says.
+/// A parsed kustomization file.
 #[derive(Debug, Clone, Default)]
 pub struct Kustomization {
     /// `namespace:`, where it is not empty.
@@ -68,6 +67,6 @@ pub struct Kustomization {
     pub generator_options: GeneratorOptions,
     /// The strings in fields that are not modelled. Those that are paths may be read by the build.
     pub mentions: Vec<String>,
-    /// All that forbids to render it. What could not be read is left out above.
+    /// The issues that prevent rendering. Unreadable values are omitted from the other fields.
     pub issues: Vec<Issue>,
 }

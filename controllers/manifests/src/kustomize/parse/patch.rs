@@ -17,7 +17,7 @@ pub struct PatchEntry {
     pub path: Located<String>,
     /// The patch, if it is written in the kustomization.
     pub inline: Option<Inline>,
-    /// What it is for; without, the patch itself says.
+    /// The objects to patch; without a target, the patch names its own object.
     pub target: Option<Target>,
     /// The list that has the entry.
     pub field: PatchField,
@@ -71,7 +71,7 @@ impl PatchEntry {
     }
 }
 
-/// Which objects a patch is for: those that match all that is given.
+/// Selects the objects that match all given criteria.
 #[derive(Debug, Clone, Default)]
 pub struct Target {
     pub(crate) group: Option<Expression>,
@@ -159,10 +159,10 @@ fn entry<'a>(
             item.value,
             &item.way,
             format!(
-                "{} has a path and a patch, and only one of them may be there",
+                "{} has both path and patch, but only one is allowed",
                 item.way
             ),
-            "take one of them out",
+            "remove one of them",
         ),
         (None, Some(patch)) => return inline_entry(reader, &patch, target, list, index),
         (None, None) if reader.issues.len() > issues_before => {}
@@ -170,8 +170,8 @@ fn entry<'a>(
             Feature::Unparseable,
             item.value,
             &item.way,
-            format!("{} names no patch", item.way),
-            "name the file of the patch as path",
+            format!("{} has neither path nor patch", item.way),
+            "set path to the patch file",
         ),
     }
     None
@@ -289,7 +289,7 @@ fn expression<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Option<Expressi
                 Feature::Unparseable,
                 field.value,
                 &field.way,
-                format!("{} is no valid expression: {problem}", field.way),
+                format!("{} is not a valid regular expression: {problem}", field.way),
                 "write the name itself, or an expression of letters, dots and stars",
             );
         })
@@ -305,7 +305,7 @@ fn selector<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Selector {
             Feature::Unparseable,
             field.value,
             &field.way,
-            format!("{} is no selector: {problem}", field.way),
+            format!("{} is not a valid selector: {problem}", field.way),
             "write it as key=value, separated by commas",
         );
         Selector::default()

@@ -1,4 +1,4 @@
-//! Typed reading of one YAML document, with the place of every mistake.
+//! Typed access to one YAML document that records the location of every error.
 
 use std::collections::HashMap;
 
@@ -24,7 +24,7 @@ pub(super) struct Reader<'a> {
 /// A field of a mapping.
 pub(super) struct Field<'a> {
     pub(super) name: &'a str,
-    /// The way to it, for people.
+    /// Its path, for messages.
     pub(super) way: String,
     pub(super) value: &'a Node,
     /// Where the value is asked for: an alias of it, or the value itself.
@@ -48,14 +48,14 @@ impl<'a> Reader<'a> {
                 Feature::Unparseable,
                 twice,
                 "",
-                "an anchor has the name of another one",
+                "duplicate anchor name",
                 "give each anchor a name of its own",
             );
         }
         reader
     }
 
-    /// Reports something that whoever edits the file can settle.
+    /// Reports an issue that can be fixed by editing the file.
     pub(super) fn report(
         &mut self,
         feature: Feature,
@@ -122,7 +122,7 @@ impl<'a> Reader<'a> {
                 feature,
                 &merge.key,
                 way,
-                "a merge key stands in the kustomization",
+                "the kustomization contains a merge key",
                 "write its fields out",
             );
         }
@@ -167,7 +167,7 @@ impl<'a> Reader<'a> {
             Some(text) => Some(self.located(field.place, text.to_owned())),
             None => {
                 if !is_null(field.value) {
-                    self.wrong_type(feature, field.value, &field.way, "a text");
+                    self.wrong_type(feature, field.value, &field.way, "a string");
                 }
                 None
             }
@@ -188,7 +188,7 @@ impl<'a> Reader<'a> {
             match self.text(Feature::Unparseable, &item) {
                 Some(text) => texts.push(text),
                 None if is_null(item.value) => {
-                    self.wrong_type(Feature::Unparseable, item.value, &item.way, "a text");
+                    self.wrong_type(Feature::Unparseable, item.value, &item.way, "a string");
                 }
                 None => {}
             }
@@ -218,7 +218,7 @@ impl<'a> Reader<'a> {
         let mut pairs = Vec::with_capacity(fields.len());
         for field in fields {
             if is_null(field.value) {
-                self.wrong_type(Feature::Unparseable, field.value, &field.way, "a text");
+                self.wrong_type(Feature::Unparseable, field.value, &field.way, "a string");
             } else if let Some(text) = self.text(Feature::Unparseable, &field) {
                 pairs.push((field.name.to_owned(), text));
             }
@@ -226,7 +226,7 @@ impl<'a> Reader<'a> {
         pairs
     }
 
-    /// Reports a field that kustomize knows and nobody here does.
+    /// Reports a valid kustomize field that is not supported.
     pub(super) fn not_modelled(&mut self, field: &Field<'a>, key: &'static str) {
         let at = self.location(field.value, &field.way);
         self.issues.push(Issue {
@@ -234,8 +234,8 @@ impl<'a> Reader<'a> {
             ..Issue::of_author(
                 Feature::Field(key),
                 at,
-                format!("{key} is not understood yet"),
-                format!("take {} out", field.way),
+                format!("{key} is not supported yet"),
+                format!("remove {}", field.way),
             )
         });
     }
@@ -246,16 +246,16 @@ impl<'a> Reader<'a> {
             feature,
             field.value,
             &field.way,
-            format!("kustomize knows no field {}", field.way),
-            "correct the name, or take the field out",
+            format!("unknown kustomization field {}", field.way),
+            "correct the name, or remove the field",
         );
     }
 }
 
-/// Says how a text is kept from being read as something else.
+/// Returns the hint to quote a value that should be a string.
 fn quotes_help(node: &Node, wanted: &str) -> &'static str {
     match &node.kind {
-        Kind::Scalar { value: Some(_), .. } if wanted == "a text" => {
+        Kind::Scalar { value: Some(_), .. } if wanted == "a string" => {
             ": put the value between quotes"
         }
         _ => "",

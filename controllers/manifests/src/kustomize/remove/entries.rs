@@ -1,4 +1,4 @@
-//! The lists of a kustomization with an entry more or fewer. Everything else of the text stays.
+//! Adds and removes list entries in a kustomization, preserving the rest of the text.
 
 use model::{FolderPath, RepoPath};
 use serde_json::{Map, Value, json};
@@ -11,8 +11,8 @@ pub(super) const CONFIG_MAPS: &str = "configMapGenerator";
 pub(super) const PATCHES: &str = "patches";
 pub(super) const REPLICAS: &str = "replicas";
 
-/// Returns the text without some entries of a list. The key goes with the last of them, and where nothing else is
-/// left, an empty list of resources keeps the kustomization one that builds (CG-17, DP-3).
+/// Returns the text without some entries of a list. The key is removed with the last entry; if nothing else is left, an
+/// empty `resources:` keeps the kustomization valid.
 pub(super) fn without(
     text: &str,
     key: &'static str,

@@ -1,4 +1,4 @@
-//! What a generator of the folder makes goes with its entry (CG-11).
+//! Deletes generated objects by removing their generator entries.
 
 use std::collections::BTreeSet;
 
@@ -13,11 +13,11 @@ use crate::kustomize::graph::{Graph, Reader, Resource};
 use crate::kustomize::object::{Home, Id};
 use crate::kustomize::{Render, Rendered};
 
-/// Takes generated objects away: their entries go, and the files of the folder that nothing else reads (CG-11, CG-14).
-/// The graph holds whoever may read these files.
+/// Removes the entries of generated objects, and those input files in the folder that nothing else reads. The graph
+/// must contain every kustomization that may read these files.
 ///
 /// # Errors
-/// Returns that a file could not be read.
+/// Fails if a file cannot be read.
 pub fn generated(
     tree: FileTree<'_>,
     graph: &Graph,
@@ -74,7 +74,7 @@ fn entry<'g>(graph: &'g Graph, render: &Render, object: &Rendered) -> Option<(&'
     Some((reader, entry))
 }
 
-/// Says whether an entry makes what was known by an id at first.
+/// Whether an entry generates the object with this original id.
 fn makes(entry: &Value, first: &Id) -> bool {
     let text = |key: &str| entry.get(key).and_then(Value::as_str);
     text("name").is_some_and(|name| is_called(first, name, text("namespace")))

@@ -1,4 +1,4 @@
-//! What a base makes that is never written goes by a patch (DP-1).
+//! Deletes objects of a read-only base with delete patches.
 
 use model::files::ReadError;
 use model::{FileTree, FolderPath, Refusal};
@@ -12,11 +12,11 @@ use crate::kustomize::graph::{Graph, Reader};
 use crate::kustomize::object::Id;
 use crate::kustomize::{Render, Rendered};
 
-/// Takes objects of a build away by patches beside its kustomization, each in a file of its own, listed behind all
-/// other patches. What is there and listed already stays (DP-1, DP-2, DP-4).
+/// Deletes objects of a build with one patch file each, placed beside the kustomization and listed after all other
+/// patches. Patches that already exist and are listed stay.
 ///
 /// # Errors
-/// Returns that a file could not be read.
+/// Fails if a file cannot be read.
 pub fn inherited(
     tree: FileTree<'_>,
     graph: &Graph,
@@ -39,7 +39,7 @@ pub fn inherited(
             refused.push((at, refuse::not_nameable(&reader.path)));
             continue;
         };
-        // What patches took away counts too, so that names do not depend on what went first.
+        // Objects that patches already deleted count too, so that file names do not depend on the order of deletion.
         let kept = render.objects.iter().filter(|it| it.id != object.id);
         let kept = kept.filter_map(|object| known(object, reader).next());
         let others = kept.chain(patches.iter().flat_map(|patch| &patch.ids));
@@ -83,8 +83,8 @@ fn patch(
     })
 }
 
-/// Returns what the patches of a kustomization know an object by, the latest first: what it was called before the
-/// kustomization changes its namespace (DP-6).
+/// Returns the ids by which a kustomization's patches can select an object, latest first. Patches apply before the
+/// kustomization changes the namespace.
 pub(in crate::kustomize) fn known<'o>(
     object: &'o Rendered,
     reader: &Reader,
@@ -94,7 +94,7 @@ pub(in crate::kustomize) fn known<'o>(
     now.into_iter().chain(object.previous.iter().rev())
 }
 
-/// Returns what those patches know an object by and no other one.
+/// Returns an id that selects only this object.
 pub(in crate::kustomize) fn alone<'o>(
     object: &'o Rendered,
     render: &Render,

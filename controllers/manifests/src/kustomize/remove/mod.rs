@@ -1,16 +1,16 @@
-//! Objects that go although they have no document of their own in what may be written, and come back.
+//! Deletes and restores objects that have no writable document of their own.
 //!
-//! What a generator of the folder makes goes with the generator's entry ([`generated()`]). What a base makes that is
-//! never written goes by a patch of the overlay ([`inherited()`]), which is ours as long as its file holds exactly what
-//! was written, and which goes again when the object is back ([`restore()`]). Entries that would be for nothing
-//! afterwards break the build; [`orphans`] finds them, and [`without_orphans`] takes those out that can go.
+//! A generated object is deleted with its generator entry ([`generated()`]). An object of a read-only base is deleted
+//! by a patch in the overlay ([`inherited()`]). We own that patch while its file is exactly what we wrote, and remove
+//! it when the object returns ([`restore()`]). Entries that then match nothing break the build; [`orphans`] finds them,
+//! and [`without_orphans`] removes those that can be removed.
 //!
-//! Everything is read from the tree that is given, which may hold other changes of the same batch; the graph and the
-//! render may be those of before the batch. Nothing is built here but to see what a patch keeps away: whoever calls
-//! builds before and after, and compares (DL-9, DP-5).
+//! Files are read from the given tree, which may include other changes of the same batch; the graph and the render may
+//! predate the batch. This module builds only to see what a patch deletes: the caller must build before and after, and
+//! compare.
 //!
-//! Reading order: the types here, `rewrite` (files on their way), `entries` (lists of a kustomization), `generated`,
-//! `patch` (the file that takes one object away), `inherited`, `restore`, `orphan`, `refuse`.
+//! Reading order: the types here, `rewrite` (pending changes), `entries` (list edits), `generated`, `patch` (delete
+//! patch files), `inherited`, `restore`, `orphan`, `refuse`.
 
 mod entries;
 mod generated;
@@ -35,17 +35,17 @@ pub use inherited::inherited;
 pub use orphan::{Entry, Orphan, RemovedObject, orphans, without_orphans};
 pub use restore::restore;
 
-/// Files with what they shall hold; nothing where a file goes.
+/// New content by path; `None` deletes the file.
 pub type Changes = BTreeMap<RepoPath, Option<Vec<u8>>>;
 
-/// Either files that change or why they stay. A refusal names no object.
+/// The changed files, or a refusal. The refusal names no object.
 pub type Attempt = Result<Changes, Box<Refusal>>;
 
-/// What has to be written for objects to go, and which of them stay.
+/// The file changes that delete objects, and the deletions that were refused.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Removed {
     /// The files that change.
     pub files: Changes,
-    /// The positions of the objects that stay, and why. A refusal names no object.
+    /// The indices of the refused objects, with the reasons. The refusals name no object.
     pub refused: Vec<(usize, Refusal)>,
 }

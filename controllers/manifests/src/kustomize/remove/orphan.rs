@@ -1,4 +1,4 @@
-//! Entries of kustomizations that would be for nothing, which kustomize does not build (DL-13, DP-9).
+//! Finds kustomization entries that would match nothing after a deletion, which fails the build.
 
 use std::collections::BTreeSet;
 
@@ -13,25 +13,25 @@ use crate::kustomize::graph::{Graph, Reader, Resource};
 use crate::kustomize::object::Id;
 use crate::kustomize::{Render, Rendered, replicas};
 
-/// An object of a render that goes from it.
+/// An object that is deleted from a render.
 #[derive(Debug, Clone, Copy)]
 pub enum RemovedObject<'r> {
-    /// What makes it goes: its document, or the entry of its generator.
+    /// Its document or generator entry is removed.
     Source(&'r Rendered),
-    /// A patch of the root takes it away, behind the root's other patches.
+    /// A patch of the root deletes it, after the root's other patches.
     Patched(&'r Rendered),
 }
 
-/// An entry that would be for nothing.
+/// An entry that would match nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Orphan {
-    /// Where it stands.
+    /// The location of the entry.
     pub at: Location,
-    /// What it is.
+    /// The kind of entry.
     pub entry: Entry,
 }
 
-/// What an entry is for.
+/// The kinds of entry that can be orphaned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
     /// The count of the workloads of this name.
@@ -40,8 +40,8 @@ pub enum Entry {
     Patch(RepoPath),
 }
 
-/// Finds the entries that are only for objects that go, in every kustomization that the build of the root reads. An
-/// image that nothing uses is none of them: kustomize does not mind it (D55).
+/// Finds the entries that match only deleted objects, in every kustomization of the build. Unused `images:` entries are
+/// not included, because kustomize accepts them.
 pub fn orphans(
     render: &Render,
     graph: &Graph,
@@ -63,7 +63,7 @@ pub fn orphans(
             let is_gone = |object| going.iter().any(|it| it.is_without(object, is_patched));
             passing.iter().partition(|object| is_gone(object))
         };
-        // The patch that takes an object away comes behind all others, which still find it.
+        // The delete patch comes after all others, so they still find the object.
         let (gone, kept) = split(false);
         found.extend(patches(reader, &gone, &kept));
         let (gone, kept) = split(folder == root);
@@ -73,7 +73,7 @@ pub fn orphans(
 }
 
 impl RemovedObject<'_> {
-    /// Says whether it is this object and gone. One that a patch takes away is there until the patch is applied.
+    /// Whether this is the object and it is deleted. An object deleted by a patch exists until that patch is applied.
     fn is_without(self, object: &Rendered, is_patched: bool) -> bool {
         match self {
             Self::Source(gone) => gone.origin == object.origin,
@@ -96,7 +96,7 @@ fn sources<'g>(graph: &'g Graph, folder: &FolderPath) -> BTreeSet<&'g RepoPath> 
     readers.flat_map(of).collect()
 }
 
-/// Finds counts for workloads that go.
+/// Finds `replicas:` entries for deleted workloads.
 fn counts(reader: &Reader, gone: &[&Rendered], kept: &[&Rendered]) -> Vec<Orphan> {
     let entries = reader.kustomization.replicas.iter();
     let is_orphan = |name: &str| {
@@ -114,7 +114,7 @@ fn counts(reader: &Reader, gone: &[&Rendered], kept: &[&Rendered]) -> Vec<Orphan
         .collect()
 }
 
-/// Finds patches for objects that go. A target that selects nothing is no fault.
+/// Finds patches for deleted objects. A target that selects nothing is not an error.
 fn patches(reader: &Reader, gone: &[&Rendered], kept: &[&Rendered]) -> Vec<Orphan> {
     let entries = reader.patches.iter();
     let is_known = |objects: &[&Rendered], id: &Id| {
@@ -138,11 +138,10 @@ fn patches(reader: &Reader, gone: &[&Rendered], kept: &[&Rendered]) -> Vec<Orpha
         .collect()
 }
 
-/// Takes counts out that would be for nothing (D55). A patch stays, with a refusal, and so does what stands outside of
-/// the folder.
+/// Removes orphaned `replicas:` entries. An orphaned patch, or an entry outside the folder, causes a refusal.
 ///
 /// # Errors
-/// Returns that a file could not be read.
+/// Fails if a file cannot be read.
 pub fn without_orphans(
     tree: FileTree<'_>,
     writable: &FolderPath,

@@ -1,4 +1,4 @@
-//! The patch that takes one object away, and whether a file is one that we wrote (DP-2, DP-3).
+//! Writes delete patches and recognizes those that we wrote.
 
 use model::files::ReadError;
 use model::{FolderPath, RepoPath};
@@ -16,8 +16,7 @@ use crate::yaml;
 
 const HEAD: &str = "# Owned by GitOps Reverser, which removes this file when the object is back. Edit it, and it stays.\n";
 
-/// Writes the patch that takes an object away. It says what the object is known by where patches are applied (DP-6),
-/// and nothing else (DP-7).
+/// Returns the delete patch for an object. It contains only the object's id at the stage where patches apply.
 pub(super) fn authored(id: &Id) -> String {
     let mut metadata = Map::from_iter([("name".to_owned(), json!(id.name))]);
     if let Some(namespace) = id.namespace.spelled() {
@@ -37,8 +36,8 @@ pub(super) fn authored(id: &Id) -> String {
     HEAD.to_owned() + &yaml::canonical(&Map::from_iter(fields))
 }
 
-/// Names the file of a patch: after the kind and the name of its object, with its namespace and group as far as the
-/// name could be that of another object's patch otherwise (D55, DP-8). Nothing where no file system holds the name.
+/// Names a patch file after the object's kind and name, adding namespace and group as needed to avoid collisions.
+/// `None` if the name is too long for a file system.
 pub(in crate::kustomize) fn file_name(id: &Id, others: &[&Id]) -> Option<String> {
     let taken: Vec<String> = others.iter().flat_map(|other| names(other)).collect();
     let names = names(id);
@@ -73,14 +72,13 @@ fn names(id: &Id) -> Vec<String> {
     }
 }
 
-/// A patch that takes an object away, or several.
+/// A patch that deletes one or more objects.
 #[derive(Debug)]
 pub(super) struct Listed {
-    /// The file.
     pub(super) path: RepoPath,
     /// Its position among the patches of the kustomization.
     pub(super) at: usize,
-    /// What it is for; nothing where a target says that.
+    /// The object that it deletes; none if a target selects it.
     pub(super) ids: Vec<Id>,
     /// Whether the file holds exactly what we write, and no target says otherwise.
     pub(super) is_ours: bool,

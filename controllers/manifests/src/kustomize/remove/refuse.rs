@@ -1,30 +1,30 @@
-//! Why an object stays, in words that name what stands in the way.
+//! Refusals for objects that cannot be deleted or restored.
 
 use model::{Actor, FolderPath, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RepoPath};
 
 use super::entries::CONFIG_MAPS;
 use crate::kustomize::register::Unlistable;
 
-/// Refuses to take away what nothing of the build generates.
+/// Refuses to delete an object that no generator of the build produces.
 pub(super) fn not_generated(kustomization: Option<&RepoPath>) -> Refusal {
     refusal(
         Some(IssueKind::KustomizeRenderRefused),
         kustomization.map(|path| place(path, None, Some(CONFIG_MAPS))),
         Actor::Author,
-        "no entry of configMapGenerator makes the object".to_owned(),
-        "remove what makes it by hand",
+        "no entry of configMapGenerator generates the object".to_owned(),
+        "remove its source by hand",
     )
 }
 
-/// Refuses to change an entry that stands outside of the folder.
+/// Refuses to change an entry outside the folder.
 pub(super) fn outside(at: Location, writable: &FolderPath) -> Refusal {
     let field = at.field.clone().unwrap_or_default();
     refusal(
         Some(IssueKind::WriteEscapesScope),
         Some(at),
         Actor::Platform,
-        format!("the entry of {field} stands outside of {writable}, which is never written"),
-        "take the entry out there, or take the object away by a patch in the folder",
+        format!("the entry of {field} is in a read-only file outside of {writable}"),
+        "remove the entry there, or delete the object with a patch in the folder",
     )
 }
 
@@ -45,48 +45,48 @@ pub(super) fn not_nameable(kustomization: &RepoPath) -> Refusal {
         Some(IssueKind::KustomizeRenderRefused),
         Some(place(kustomization, None, Some("patches"))),
         Actor::Author,
-        "another object of the build is or was known by the same, so no patch can be for this one alone"
+        "another object of the build has or had the same identity, so no patch can select only this one"
             .to_owned(),
         "give the two objects different names in their bases",
     )
 }
 
-/// Refuses to write a file whose name no file system holds.
+/// Refuses a file name that is too long.
 pub(super) fn too_long(kustomization: &RepoPath) -> Refusal {
     refusal(
         None,
         Some(place(kustomization, None, Some("patches"))),
         Actor::Author,
-        "the name of the object is too long for the name of a patch's file".to_owned(),
-        "take the object away by a patch of another name",
+        "the name of the object is too long for a patch file name".to_owned(),
+        "delete the object with a patch file of another name",
     )
 }
 
-/// Refuses to write over what somebody else wrote (DP-4).
+/// Refuses to overwrite a file that we did not write.
 pub(super) fn taken(path: &RepoPath) -> Refusal {
     refusal(
         None,
         Some(place(path, None, None)),
         Actor::Author,
-        "the patch that takes the object away belongs here, and something else is here already"
+        "the path for the object's delete patch is already in use"
             .to_owned(),
-        "move the file away, or take it out",
+        "move or remove the file",
     )
 }
 
-/// Refuses to take out a patch that is not as it was written (DP-4).
+/// Refuses to remove a patch that was edited.
 pub(super) fn foreign(path: &RepoPath) -> Refusal {
     refusal(
         None,
         Some(place(path, None, None)),
         Actor::Author,
-        "the patch takes the object away and is not what GitOps Reverser would have written"
+        "the patch deletes the object and differs from what GitOps Reverser would have written"
             .to_owned(),
-        "take the patch and its entry out by hand",
+        "remove the patch and its entry by hand",
     )
 }
 
-/// Refuses edits that a kustomization does not take.
+/// Refuses edits that cannot be applied to a kustomization.
 pub(super) fn not_editable(path: &RepoPath, field: &str, problem: &Unlistable) -> Refusal {
     refusal(
         Some(IssueKind::NonEditableDocument),
@@ -104,22 +104,22 @@ pub(super) fn orphaned_patch(at: Location, patch: &RepoPath) -> Refusal {
         Some(at),
         Actor::Author,
         format!(
-            "the patch {patch} would have nothing left to patch, and kustomize builds none such"
+            "the patch {patch} would have nothing left to patch, which fails the kustomize build"
         ),
-        "take the patch and its entry out, and the object goes",
+        "remove the patch and its entry, so that the object can be deleted",
     )
 }
 
-/// Refuses to leave a count without a workload where the entry is never written.
+/// Refuses to orphan a read-only `replicas:` entry.
 pub(super) fn orphaned_count(at: Location, name: &str, writable: &FolderPath) -> Refusal {
     refusal(
         Some(IssueKind::OrphansBuildEntry),
         Some(at),
         Actor::Platform,
         format!(
-            "the entry {name:?} of replicas would be for no workload, and stands outside of {writable}, which is never written"
+            "the entry {name:?} of replicas would match no workload, and is in a read-only file outside of {writable}"
         ),
-        "take the entry out there, and the object goes",
+        "remove the entry there, so that the object can be deleted",
     )
 }
 

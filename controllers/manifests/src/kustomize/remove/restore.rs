@@ -1,4 +1,4 @@
-//! What a patch of ours took away comes back (DP-3).
+//! Restores an object by removing our delete patch.
 
 use model::files::ReadError;
 use model::{FileTree, FolderPath, RepoPath};
@@ -15,12 +15,12 @@ use crate::kustomize::object::{Id, group_version};
 use crate::kustomize::overlay::Overlay;
 use crate::kustomize::{Rendered, build_with};
 
-/// Finds the patch of a kustomization that keeps an object out of the build, and takes it out: its entry, and its file
-/// where nothing else lists it. A patch that is not exactly what we write stays, with a refusal (DP-4). Returns nothing
-/// where no patch keeps the object away. The build must not make the object now.
+/// Finds the patch that deletes an object from the build and removes its entry, and its file unless that is listed
+/// elsewhere. A patch that differs from what we write causes a refusal. Returns `None` if no patch deletes the object.
+/// The build must not currently produce the object.
 ///
 /// # Errors
-/// Returns that a file could not be read.
+/// Fails if a file cannot be read.
 pub fn restore(
     tree: FileTree<'_>,
     graph: &Graph,
@@ -110,15 +110,15 @@ fn is_kept_away(object: &Rendered, patch: &Listed) -> bool {
     patch.ids.is_empty() || ids.any(|id| patch.ids.contains(id))
 }
 
-/// How well an object of a build is the one that is meant.
+/// How closely a rendered object matches the requested one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fit {
-    /// One of the two has no namespace (NS-5, NS-8).
+    /// One of the two has no namespace.
     Tolerated,
     Exact,
 }
 
-/// Says how well an object of a build is the one that is meant, in whatever version.
+/// Compares a rendered object with the requested one, ignoring the version.
 fn fit(object: &Rendered, wanted: &ObjectKey) -> Option<Fit> {
     let (group, _) = group_version(&wanted.api_version);
     let is_alike =

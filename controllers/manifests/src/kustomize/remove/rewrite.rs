@@ -1,4 +1,4 @@
-//! Files on their way to what they shall be.
+//! Accumulates file changes over a tree.
 
 use std::sync::Arc;
 
@@ -7,13 +7,13 @@ use model::{FileEntry, FileTree, RepoPath};
 
 use super::Changes;
 
-/// The files of a tree, and what shall be otherwise.
+/// A tree with pending changes.
 pub(super) struct Rewrite<'t> {
     tree: FileTree<'t>,
     changes: Changes,
 }
 
-/// What is at a path.
+/// The kind of entry at a path.
 pub(super) enum Held {
     Nothing,
     Bytes(Arc<[u8]>),
@@ -48,7 +48,7 @@ impl<'t> Rewrite<'t> {
         })
     }
 
-    /// Returns what a file says, nothing where it is no text.
+    /// Returns the content of a file, if it is text.
     pub(super) fn text(&self, path: &RepoPath) -> Result<String, ReadError> {
         Ok(match self.held(path)? {
             Held::Bytes(bytes) => crate::encoding::decode(&bytes)
@@ -58,7 +58,7 @@ impl<'t> Rewrite<'t> {
         })
     }
 
-    /// Lets a file hold something, which is no change where it holds that already.
+    /// Sets the content of a file; identical content is not a change.
     pub(super) fn put(&mut self, path: &RepoPath, bytes: Vec<u8>) -> Result<(), ReadError> {
         let is_there = matches!(self.held(path)?, Held::Bytes(held) if *held == *bytes);
         if !is_there {
@@ -67,7 +67,7 @@ impl<'t> Rewrite<'t> {
         Ok(())
     }
 
-    /// Lets a file go.
+    /// Deletes a file.
     pub(super) fn remove(&mut self, path: &RepoPath) {
         if self.tree.files.get(path).is_some() {
             self.changes.insert(path.clone(), None);

@@ -100,7 +100,7 @@ fn an_object_is_known_by_what_is_live() {
         restored(&known, "apps/v1 Deployment team/other").is_none(),
         "no patch"
     );
-    // Without a namespace in Git the one of the live object decides nothing (NS-5).
+    // If Git has no namespace, the live object's namespace is irrelevant.
     let known = folder("resources: [../base]\n");
     let after = known.without(&["Deployment web"], known.inherited(&["Deployment web"]));
     let found = restored(&after, "apps/v1 Deployment team/web");
