@@ -1,8 +1,8 @@
-# Every value that is a setting of the operator becomes one flag; README.md lists which.
+# Each operator setting maps to one flag; README.md lists which.
 
 # -- Overrides the chart's name in the names of objects.
 nameOverride: ""
-# -- Overrides the whole first part of the names of objects.
+# -- Overrides the full name prefix of objects.
 fullnameOverride: ""
 
 # -- Number of Pods. More than one is not built yet and is refused.
@@ -32,9 +32,9 @@ terminationGracePeriodSeconds: 330
 
 podAnnotations: {}
 podLabels: {}
-# -- Further environment variables, in the form of a Pod's.
+# -- Extra environment variables, as in a Pod spec.
 env: []
-# -- Further volumes and mounts, in the form of a Pod's.
+# -- Extra volumes and mounts, as in a Pod spec.
 volumes: []
 volumeMounts: []
 nodeSelector: {}
@@ -81,9 +81,9 @@ rbac:
     selected: []
 
 controllerManager:
-  # -- KubeProviders (namespace/name) that may use the operator's own identity, beside the chart's own.
+  # -- KubeProviders (namespace/name) that may use the operator's own identity, in addition to the chart's own.
   inClusterKubeProviders: []
-  # -- Types (resource or group/resource) that reach Git only encrypted, beside core Secrets.
+  # -- Types (resource or group/resource) that reach Git only encrypted, in addition to core Secrets.
   additionalSensitiveResources: []
   # -- Time after which finished CommitRequests are deleted; 0 keeps them.
   commitRequestTTL: 48h
@@ -91,31 +91,31 @@ controllerManager:
   branchBufferMaxSize: 8Mi
   # -- Send credentials to http:// repositories.
   insecureAllowGitHTTP: false
-  # -- ConfigMap with SSH host keys in the release namespace, for GitProviders that bring none.
+  # -- ConfigMap with SSH host keys in the release namespace, for GitProviders that specify none.
   defaultKnownHostsConfigMap: ""
-  # -- Connect to SSH hosts when no host key is given anywhere: protects from nothing, for throwaway clusters.
+  # -- Connect to SSH hosts unverified when no host key is configured. For throwaway clusters only.
   insecureAllowMissingKnownHosts: false
   # -- Allow kubeconfigs that run a program.
   insecureKubeconfigExec: false
   # -- Allow kubeconfigs that do not check certificates.
   insecureKubeconfigTLS: false
-  # -- Debugging: a file that records what every branch was told.
+  # -- Debugging: a file that records every input of each branch writer.
   recordSteps: ""
 
 git:
-  # -- Age after which an idle branch is looked at again; 0 never looks.
+  # -- Interval at which an idle branch is polled; 0 disables polling.
   refreshInterval: 10m
   # -- Shortest time between two pushes of a branch; raise it for a host with rate limits.
   pushInterval: 5s
-  # -- Longest time for one call to a Git host.
+  # -- Timeout for one call to a Git host.
   callTimeout: 2m
   # -- Longest time for one push cycle.
   cycleTimeout: 5m
 
 persistence:
-  # -- Keep the stores and the journals of accepted changes in a claim instead of an emptyDir, which goes with its Pod.
+  # -- Keep the stores and the journals of accepted changes in a PersistentVolumeClaim, so they outlive the Pod.
   enabled: false
-  # -- Use this claim instead of making one.
+  # -- Use this PersistentVolumeClaim instead of creating one.
   existingClaim: ""
   storageClass: ""
   accessModes: [ReadWriteOnce]
@@ -129,7 +129,7 @@ apiservice:
   unavailableTimeout: 1m
 
 tls:
-  # -- Who makes the serving certificate of the extension API: self. A Secret is not built yet.
+  # -- Who issues the serving certificate of the extension API: self. A Secret is not built yet.
   mode: self
 
 service:
@@ -176,7 +176,7 @@ servers:
       # -- For type NodePort; 0 lets Kubernetes choose.
       nodePort: 0
     tls:
-      # -- Who makes the Secrets FULLNAME-audit-tls and FULLNAME-audit-client: helm, cert-manager, or secret (you do).
+      # -- Who creates the Secrets FULLNAME-audit-tls and FULLNAME-audit-client: helm, cert-manager, or secret (you do).
       mode: helm
     maxRequestBodyBytes: 10485760
     timeouts:
@@ -190,7 +190,7 @@ servers:
     port: 9292
 
 attribution:
-  # -- Name the person behind a change, from audit events. See docs/attribution.md.
+  # -- Set commit authors from audit events. See docs/attribution.md.
   enabled: false
   transport: redis
   ttl: 10m
@@ -218,22 +218,22 @@ queue:
       caFile: ""
 
 kubeProvider:
-  # -- Make a KubeProvider in the release namespace.
+  # -- Create a KubeProvider in the release namespace.
   create: true
   name: local
   secretRef:
     # -- Secret with a kubeconfig; without it the provider is the operator's own cluster.
     name: ""
   # -- Who may mirror through it. null leaves the API's default (objects of the release namespace,
-  # reaching the release namespace), [] admits nobody, and a list is the whole policy.
+  # reaching the release namespace), [] allows nobody, and a list is the whole policy.
   allowedGitTargets: null
-  # -- Who may hold an applier through it; null, [] and a list as above.
+  # -- Who may claim an applier through it; null, [] and a list as above.
   allowedApplierClaims: null
 
 applierAccess:
-  # -- Rights on the objects of Flux. Not built yet and refused.
+  # -- RBAC for Flux objects. Not built yet and refused.
   flux: false
-  # -- Rights on the objects of Argo CD. Not built yet and refused.
+  # -- RBAC for Argo CD objects. Not built yet and refused.
   argocd: false
 
 podDisruptionBudget:

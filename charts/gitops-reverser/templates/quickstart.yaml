@@ -2,7 +2,7 @@
 {{- with .Values.quickstart }}
 {{- if .enabled }}
 {{- if .createNamespace }}
-# Kept at uninstall: deleting it while the operator goes would leave its GitBranch waiting for nobody.
+# Kept at uninstall: deleting it along with the operator would leave its GitBranch stuck.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -31,7 +31,7 @@ spec:
         from: Same
       branchPatterns: [{{ .gitBranch.branch | quote }}]
 ---
-# Kept at uninstall: it goes only when a running operator has published its writes. Delete it before.
+# Kept at uninstall: only a running operator can remove its finalizer. Delete it before uninstalling.
 apiVersion: configbutler.ai/v1alpha3
 kind: GitBranch
 metadata:

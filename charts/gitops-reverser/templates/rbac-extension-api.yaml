@@ -1,7 +1,7 @@
 {{- if .Values.rbac.create }}
 {{- $name := include "gitops-reverser.fullname" . }}
 {{- $subject := dict "kind" "ServiceAccount" "name" (include "gitops-reverser.serviceAccountName" .) "namespace" .Release.Namespace }}
-# Ask the API server who a caller is and what the caller may do.
+# Delegated authentication and authorization.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
@@ -15,7 +15,7 @@ roleRef:
 subjects:
   - {{ toJson $subject }}
 ---
-# Read which callers the API server vouches for.
+# Read the front-proxy authentication configuration.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
@@ -30,7 +30,7 @@ roleRef:
 subjects:
   - {{ toJson $subject }}
 ---
-# Whoever may view a namespace may view what the operator says about it.
+# Users who can view a namespace can read its views.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -45,7 +45,7 @@ rules:
     resources: [branchstatuses, placementpreviews, refusalexplanations]
     verbs: [get, list, watch]
 ---
-# Whoever may edit a namespace may ask what an edit would become.
+# Users who can edit a namespace can request previews and reviews.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,7 +1,7 @@
 {{- if .Values.rbac.create }}
 {{- $name := include "gitops-reverser.fullname" . }}
-# What the operator needs whatever it mirrors. The registration of the extension API is owned by this role,
-# so it goes with the release even when the operator could not remove it itself.
+# Permissions that the operator always needs. This role owns the APIService,
+# so it is deleted with the release even when the operator could not remove it itself.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -39,7 +39,7 @@ rules:
   - apiGroups: [configbutler.ai]
     resources: [commitrequests]
     verbs: [patch, delete]
-  # The finalizer that holds a branch until its writes are published.
+  # The finalizer that blocks deletion of a GitBranch until its writes are published.
   - apiGroups: [configbutler.ai]
     resources: [gitbranches]
     verbs: [patch, update]
@@ -53,7 +53,7 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [get, list, watch]
-  # Credentials and keys are read and made by name, never listed.
+  # Credentials and keys are read and created by name, never listed.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, update]
@@ -61,7 +61,7 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get]
-  # A new type is noticed when its definition or its API appears.
+  # Discover new types when a CRD or APIService appears.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     verbs: [get, list, watch]

@@ -1,6 +1,6 @@
 {{- if .Values.rbac.create }}
 {{- $name := printf "%s-watch" (include "gitops-reverser.fullname" .) }}
-# What may be mirrored from this cluster. A rule for a type that is not in here fails with Forbidden.
+# Types that may be mirrored from this cluster. A rule for any other type fails with Forbidden.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,15 +1,15 @@
-//! Who made a change, and how that becomes the author line of a commit.
+//! Change authors and their conversion to Git commit signatures.
 
 use serde::{Deserialize, Serialize};
 
-/// Who made a change. Three cases that are never told apart by an empty name.
+/// The author of a change. The three cases are explicit, never encoded as an empty name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Author {
-    /// Nobody was looked for: the operator itself is the author.
+    /// Attribution was not attempted: the operator is the author.
     Operator,
     /// The person or service account that made the change.
     Actor(Identity),
-    /// Somebody was looked for and not found.
+    /// Attribution was attempted and found no author.
     Unresolved,
 }
 
@@ -36,18 +36,18 @@ pub struct Signature {
     pub email: String,
 }
 
-/// The name that stands for an author who was looked for and not found.
+/// The author name used when attribution finds no author.
 const UNRESOLVED_NAME: &str = "unknown (attribution unresolved)";
-/// The email that stands for an author who was looked for and not found.
+/// The author email used when attribution finds no author.
 const UNRESOLVED_EMAIL: &str = "attribution-unresolved@gitops-reverser.invalid";
 /// The domain of an email that is derived from a username.
 const DERIVED_DOMAIN: &str = "noreply.cluster.local";
-/// The longest name or email, in characters (D31).
+/// The longest name or email, in characters.
 const LONGEST: usize = 256;
 
 impl Signature {
-    /// Makes any two texts legal in a commit header (D31): takes out `<`, `>` and control characters,
-    /// strips at the ends what Git strips there, and cuts at 256 characters; an empty name becomes `unknown`.
+    /// Builds a signature that is valid in a commit header: removes `<`, `>` and control characters, trims as Git does,
+    /// and truncates to 256 characters. An empty name becomes `unknown`.
     pub fn cleaned(name: &str, email: &str) -> Self {
         let name = clean(name);
         let name = if name.is_empty() {
@@ -105,7 +105,7 @@ impl Author {
         format!("{message}{gap}Impersonated-by: {}\n", clean(impersonator))
     }
 
-    /// Returns the closed vocabulary of the `author_kind` label.
+    /// Returns the value of the `author_kind` metric label.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Operator => "committer",

@@ -1,4 +1,4 @@
-//! What a watch hands to a branch.
+//! Messages from a watch to a branch writer.
 
 use std::sync::Arc;
 
@@ -16,13 +16,13 @@ pub struct Delivery {
     pub target: TargetKey,
     /// The collection whose watch saw it.
     pub collection: Collection,
-    /// What happened.
+    /// The change to the object.
     pub change: Change,
-    /// Who made the change.
+    /// The author of the change.
     pub author: Author,
 }
 
-/// What happened to an object.
+/// A change to an object.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Change {
     /// The object exists with this content.
@@ -34,7 +34,7 @@ pub enum Change {
     },
     /// The object is gone, or being deleted, or left the selection.
     Remove {
-        /// Which object.
+        /// The removed object.
         id: ResourceId,
         /// The type it was read as.
         served: Arc<ServedType>,
@@ -70,7 +70,7 @@ impl Operation {
 pub struct Snapshot {
     /// The target whose folder it is for.
     pub target: TargetKey,
-    /// What was observed.
+    /// The observed collection.
     pub collection: Collection,
     /// The type as it was read.
     pub served: Arc<ServedType>,
@@ -109,7 +109,7 @@ impl Change {
         }
     }
 
-    /// Judges once more whether the object is sensitive. What was stays so.
+    /// Re-evaluates whether the object is sensitive. A sensitive object stays sensitive.
     pub fn classify(&mut self, sensitivity: &Sensitivity) {
         match self {
             Self::Upsert { object, .. } => Arc::make_mut(object).classify(sensitivity),

@@ -1,4 +1,4 @@
-//! What shape a folder has for whoever writes it.
+//! Folder layouts: plain files or a kustomization.
 
 use std::slice;
 
@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::path::FolderPath;
 
-/// Which kustomization governs the new documents of a folder.
+/// The kustomization, if any, that receives the new documents of a folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Layout {
-    /// None: files are written as they are. Kustomizations that only lead in circles govern nothing either; the
-    /// folder is refused for those.
+    /// No kustomization: files are written as they are. This includes kustomizations that only form a cycle, for which
+    /// the folder is refused.
     #[default]
     Plain,
-    /// One.
+    /// Exactly one render root.
     Kustomized(RenderRoot),
-    /// Several, in the order of their paths, and nothing says for which of them a new document would be.
+    /// Several render roots, sorted by path, so the place of a new document is ambiguous.
     Ambiguous {
         /// The folders of the kustomizations, from the root of the repository.
         roots: Vec<FolderPath>,
@@ -29,8 +29,8 @@ pub struct RenderRoot {
     pub folder: FolderPath,
     /// Its folder, from the target's folder; `.` is that folder itself.
     pub below: String,
-    /// What the build reads outside of the target's folder: each directory once, as the kustomization's own
-    /// `resources:` spell it, or as it is reached from the kustomization.
+    /// The directories that the build reads outside the target's folder, each once, as written in the kustomization's
+    /// `resources:` or relative to the kustomization.
     pub read_only_bases: Vec<String>,
 }
 
@@ -77,7 +77,7 @@ impl Layout {
 }
 
 impl LayoutMode {
-    /// Returns the word that a status uses.
+    /// Returns the value shown in status.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Plain => "Plain",

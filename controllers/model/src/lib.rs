@@ -1,9 +1,8 @@
-//! The vocabulary that every other crate shares.
+//! Types shared by all crates.
 //!
-//! Holds names, paths, resource identities, sanitised objects, authors, deliveries, shapes of folders and refusals. It decides
-//! only what a value *means* (is this a legal path, is this object intended by a person); it does not
-//! know Git, Kubernetes clients, files or time. Read [`name`] and [`path`] first, then [`resource`],
-//! [`object`] and [`delivery`]; [`refusal`] is what the domain answers when it says no.
+//! Names, paths, resource identities, sanitized objects, authors, deliveries, folder layouts and refusals. This crate
+//! only validates and classifies values; it has no access to Git, Kubernetes clients, files or clocks. Start with
+//! [`name`] and [`path`], then [`resource`], [`object`] and [`delivery`]. [`refusal`] describes decisions not to write.
 
 pub mod author;
 pub mod delivery;

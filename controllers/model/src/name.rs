@@ -1,4 +1,4 @@
-//! Names and keys, one type for each meaning.
+//! Validated newtypes for names and keys.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{what} {value:?} is not valid: {rule}")]
 pub struct InvalidName {
-    /// What the name was for, in the words of the user.
+    /// The kind of name, as shown to the user.
     pub what: &'static str,
     /// The name as it was given.
     pub value: String,
@@ -17,8 +17,7 @@ pub struct InvalidName {
     pub rule: &'static str,
 }
 
-/// Declares a string newtype that is validated on construction, also when it is deserialised. Copies share the
-/// text.
+/// Declares a string newtype that is validated on construction, also when it is deserialised. Clones share the string.
 macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident, $what:literal, $check:path) => {
         $(#[$doc])*
@@ -27,7 +26,7 @@ macro_rules! name_type {
         pub struct $name(Arc<str>);
 
         impl $name {
-            /// Checks the name and takes it.
+            /// Validates the name.
             ///
             /// # Errors
             /// Returns the rule that the name breaks.
@@ -39,7 +38,7 @@ macro_rules! name_type {
                 }
             }
 
-            /// Checks a name that others share, and takes it without copying it.
+            /// Validates a shared string without copying it.
             ///
             /// # Errors
             /// Returns the rule that the name breaks.
@@ -93,8 +92,8 @@ name_type!(
     check_dns_label
 );
 name_type!(
-    /// The name of a Kubernetes object. Some kinds (RBAC) allow nearly everything, so only what a
-    /// path segment of the API can never hold is refused.
+    /// The name of a Kubernetes object. Some kinds (RBAC) allow almost any name, so only names that cannot be an API
+    /// path segment are rejected.
     ObjectName,
     "object name",
     check_object_name

@@ -1,4 +1,4 @@
-//! Objects as a watch delivers them and as a folder should hold them.
+//! Live objects from a watch, and their sanitized form for Git.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub const LAST_APPLIED_ANNOTATIONS: &[&str] = &[
     "openshift.io/token-secret.value",
 ];
 
-/// An object as the API server sent it, with everything that controllers put into it.
+/// An object as the API server sent it, including server-managed fields.
 #[derive(Clone)]
 pub struct LiveObject {
     /// The type it was read as.
@@ -30,8 +30,8 @@ pub struct LiveObject {
     pub value: Map<String, Value>,
 }
 
-/// An object as a person meant it. [`sanitize`](crate::sanitize::sanitize) is the only constructor, so data
-/// that was not sanitised cannot be planned.
+/// A live object without status and server-managed fields. [`sanitize`](crate::sanitize::sanitize) is the only
+/// constructor, so unsanitized data cannot be planned.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct DesiredObject {
     pub(crate) served: Arc<ServedType>,
@@ -39,7 +39,7 @@ pub struct DesiredObject {
     pub(crate) uid: Option<Uid>,
     pub(crate) resource_version: String,
     pub(crate) generation: i64,
-    /// What a document should hold, as JSON text: a fifth of the memory that the value itself takes.
+    /// The desired content as JSON text, which takes a fifth of the memory of the parsed value.
     #[serde(rename = "value", with = "as_value")]
     pub(crate) content: Box<[u8]>,
     pub(crate) withheld: Vec<WithheldField>,
@@ -51,15 +51,15 @@ pub struct DesiredObject {
     pub(crate) size: usize,
 }
 
-/// The first half of a SHA-256 of what an object says; in records in hex. All zeros, and an empty text, where it is
-/// withheld.
+/// The first half of the SHA-256 of an object's content, serialized as hex. A withheld digest is all zeros and
+/// serializes as an empty string.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct ObjectDigest([u8; 16]);
 
-/// A field that sanitising took out although a document may hold it, because a person may set it too: an
-/// allocated port, a bound volume, a finalizer. It is never added to a document; where the document holds it,
-/// it is compared and edited.
+/// A field that sanitizing took out although a document may hold it, because a person may set it too: an allocated
+/// port, a bound volume, a finalizer. It is never added to a document; where the document holds it, it is compared and
+/// edited.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct WithheldField {
     /// The path from the root of the object; list items are written as their index.
@@ -68,29 +68,28 @@ pub struct WithheldField {
     pub value: Value,
 }
 
-/// A field of the value that no person wrote. A new document holds it; in a document that exists it makes no
-/// difference.
+/// A field that the cluster filled in. It is written to new documents, but never added to an existing one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilledField {
     /// The keys from the root of the object.
     pub path: Vec<String>,
-    /// Who wrote it.
+    /// The component that set it.
     pub by: Filler,
 }
 
-/// Who wrote a field that no person wrote.
+/// The component that set a [`FilledField`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Filler {
-    /// The API server, by what it knows of its cluster. A document that holds the field is compared.
+    /// The API server, from the cluster's configuration. The field is compared if the document contains it.
     ApiServer,
-    /// A controller through the `scale` subresource. A document that holds the field keeps its value (D27a).
+    /// A controller through the `scale` subresource. A document that holds the field keeps its value.
     Autoscaler {
-        /// The manager that it writes as.
+        /// The field manager name.
         manager: String,
     },
 }
 
-/// The applier that an object says it belongs to.
+/// The applier that manages an object, according to its labels or annotations.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ApplierOwner {
     /// A Flux `Kustomization`, from the owner labels.
@@ -100,20 +99,20 @@ pub enum ApplierOwner {
         /// Its name.
         name: String,
     },
-    /// An Argo CD `Application`, from the tracking annotation, as it stands there.
+    /// An Argo CD `Application`, from the tracking annotation, verbatim.
     ArgoCd {
         /// The tracking id.
         tracking_id: String,
     },
 }
 
-/// Why an object is not mirrored although a rule selects it (D21). Its document, if there is one, is neither
-/// edited nor swept, except where [`LeftOut::protects_document`] says otherwise.
+/// Why an object is not mirrored although a rule selects it. Its document, if there is one, is neither edited nor
+/// swept, except where [`LeftOut::protects_document`] says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LeftOut {
     /// The cluster or a tool generates the object for itself.
     ClusterGenerated {
-        /// What it is, such as `root CA of the cluster`.
+        /// A description, such as `root CA of the cluster`.
         what: String,
         /// Whether a copy in Git is kept by a sweep.
         protects_document: bool,
@@ -127,13 +126,13 @@ pub enum LeftOut {
     Terminating,
     /// The object has no usable name, namespace or kind.
     Malformed {
-        /// What is wrong with it.
+        /// A description of the problem.
         problem: String,
     },
 }
 
 impl LeftOut {
-    /// Says whether the object's document is kept as it is, also by a sweep.
+    /// Returns whether the object's document is kept as it is, also by a sweep.
     pub fn protects_document(&self) -> bool {
         match self {
             Self::ClusterGenerated {
@@ -156,7 +155,7 @@ impl DesiredObject {
         &self.id
     }
 
-    /// Returns the incarnation.
+    /// Returns `metadata.uid`.
     pub fn uid(&self) -> Option<&Uid> {
         self.uid.as_ref()
     }
@@ -171,7 +170,7 @@ impl DesiredObject {
         self.generation
     }
 
-    /// Returns what a document should hold. It is kept as text and read at each call.
+    /// Returns the desired content. It is stored as JSON text and parsed on each call.
     pub fn value(&self) -> Map<String, Value> {
         serde_json::from_slice(&self.content).unwrap_or_default()
     }
@@ -181,7 +180,7 @@ impl DesiredObject {
         &self.withheld
     }
 
-    /// Returns the fields of the value that no person wrote.
+    /// Returns the fields that the cluster filled in.
     pub fn filled(&self) -> &[FilledField] {
         &self.filled
     }
@@ -191,8 +190,8 @@ impl DesiredObject {
         self.applier.as_ref()
     }
 
-    /// Returns the digest of what a document should hold; withheld fields, and which fields nobody wrote, are
-    /// included. Two states with one digest need no write between them.
+    /// Returns the digest of the desired content, including withheld and filled fields. States with equal digests need
+    /// no write.
     pub fn digest(&self) -> ObjectDigest {
         self.digest
     }
@@ -207,12 +206,12 @@ impl DesiredObject {
         self.size
     }
 
-    /// Says whether the object must be encrypted before it is written.
+    /// Returns whether the object must be encrypted before it is written.
     pub fn is_sensitive(&self) -> bool {
         self.served.sensitive
     }
 
-    /// Judges once more whether the object must be encrypted. What had to be stays so.
+    /// Re-evaluates whether the object must be encrypted. A sensitive object stays sensitive.
     pub fn classify(&mut self, sensitivity: &Sensitivity) {
         if !self.is_sensitive() && sensitivity.is_sensitive(&self.served.type_id) {
             Arc::make_mut(&mut self.served).sensitive = true;
@@ -280,7 +279,7 @@ impl From<ObjectDigest> for String {
 }
 
 impl From<String> for ObjectDigest {
-    /// Reads a digest of a record. What is none equals no digest of an object.
+    /// Parses a recorded digest. Invalid input gives a digest that matches no object.
     fn from(text: String) -> Self {
         let number = u128::from_str_radix(&text, 16).unwrap_or_default();
         Self(number.to_be_bytes())
@@ -292,7 +291,7 @@ pub(crate) fn text_of(value: &Map<String, Value>) -> Box<[u8]> {
     serde_json::to_vec(value).unwrap_or_default().into()
 }
 
-/// Reads and writes the text of an object as the value that it stands for.
+/// Serializes the stored JSON text as a JSON value.
 mod as_value {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
     use serde_json::{Map, Value};

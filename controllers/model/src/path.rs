@@ -15,8 +15,8 @@ pub struct InvalidPath {
     pub rule: &'static str,
 }
 
-/// A file's path, relative to the root of the repository: never absolute, never with `.`, `..`, an empty
-/// part, a backslash, a control character or any spelling of `.git`. Copies share the text.
+/// A file's path, relative to the root of the repository: never absolute, never with `.`, `..`, an empty part, a
+/// backslash, a control character or any spelling of `.git`. Clones share the string.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct RepoPath(Arc<str>);
@@ -27,7 +27,7 @@ pub struct RepoPath(Arc<str>);
 pub struct FolderPath(Option<RepoPath>);
 
 impl RepoPath {
-    /// Checks the path and takes it.
+    /// Validates the path.
     ///
     /// # Errors
     /// Returns the rule that the path breaks.
@@ -39,7 +39,7 @@ impl RepoPath {
         }
     }
 
-    /// Takes a path whose parts were checked before.
+    /// Wraps a path whose components are already validated.
     pub(crate) fn trusted(value: String) -> Self {
         debug_assert_eq!(check(&value), Ok(()));
         Self(value.into())
@@ -76,7 +76,7 @@ impl FolderPath {
         Self(None)
     }
 
-    /// Checks the path and takes it; `.` is the root.
+    /// Validates the path; `.` is the root.
     ///
     /// # Errors
     /// Returns the rule that the path breaks.
@@ -109,7 +109,7 @@ impl FolderPath {
         })
     }
 
-    /// Says whether the file lies below this folder, at any depth.
+    /// Returns whether the file lies below this folder, at any depth.
     pub fn contains(&self, file: &RepoPath) -> bool {
         self.strip(file).is_some()
     }
@@ -122,7 +122,7 @@ impl FolderPath {
         }
     }
 
-    /// Says whether one of the two folders is the other or lies in it.
+    /// Returns whether one of the two folders is the other or lies in it.
     pub fn overlaps(&self, other: &Self) -> bool {
         match (&self.0, &other.0) {
             (None, _) | (_, None) => true,
@@ -144,7 +144,7 @@ fn check(value: &str) -> Result<(), &'static str> {
     if value.starts_with('/') || value.ends_with('/') {
         return Err("it must be relative, without a slash at either end");
     }
-    // Without an early end many bytes are compared at once, and nearly every path is plain.
+    // No early exit, so that the loop is vectorized; almost every path is plain.
     let is_plain = |byte: u8| (b' '..=b'~').contains(&byte) & (byte != b'\\');
     let is_all_plain = value.bytes().fold(true, |all, byte| all & is_plain(byte));
     if !is_all_plain && value.contains(|c: char| c == '\\' || c.is_control()) {
@@ -161,7 +161,7 @@ fn check(value: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Says whether some file system takes a name for `.git`.
+/// Returns whether any file system treats the name as `.git`.
 fn spells_git(name: &str) -> bool {
     [".git", "git~1"].into_iter().any(|spelling| {
         let seen = name

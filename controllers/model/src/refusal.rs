@@ -1,4 +1,4 @@
-//! What the domain answers when it says no.
+//! Refusals: decisions not to write, with a reason, location and remedy.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::path::RepoPath;
 use crate::resource::ResourceId;
 
-/// Declares a closed vocabulary with the text that conditions, metrics and JSON use.
+/// Declares an enum with the strings used in conditions, metrics and JSON.
 macro_rules! vocabulary {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $text:literal),+ $(,)? }) => {
         $(#[$doc])*
@@ -35,14 +35,13 @@ macro_rules! vocabulary {
 }
 
 vocabulary!(
-    /// Why something was refused. The text is the reason of the condition that reports it, or the label of
-    /// the metric that counts it; this table is the only place that knows.
+    /// The reason for a refusal. Its string, defined only here, is the condition reason or the metric label.
     RefusalCode {
         /// The folder holds content that cannot be managed safely.
         UnsupportedContent = "UnsupportedContent",
         /// A path about to be written is hidden by `.gittargetignore`.
         IgnoreShadowsManagedPath = "IgnoreShadowsManagedPath",
-        /// One edit has no legal place to land.
+        /// An edit has no file that it may be written to.
         WriteBoundaryRefused = "WriteBoundaryRefused",
         /// The folder covers several render roots, so a new document has no single home.
         AmbiguousLayout = "AmbiguousLayout",
@@ -50,9 +49,9 @@ vocabulary!(
         MultipleSourceNamespaces = "MultipleSourceNamespaces",
         /// A declared path lies outside the folder's render root.
         UnrenderedPlacement = "UnrenderedPlacement",
-        /// A substitution token in Git stands where the live object has a value.
+        /// Git contains a substitution token where the live object has a value.
         RenderDoesNotMatchLive = "RenderDoesNotMatchLive",
-        /// A sensitive object and no encryption to write it with.
+        /// The object is sensitive, but encryption is not configured.
         EncryptionNotConfigured = "EncryptionNotConfigured",
         /// The kind is not known.
         UnknownType = "UnknownType",
@@ -66,21 +65,21 @@ vocabulary!(
         MixedSensitivityNewFile = "mixed_sensitivity_new_file",
         /// The file cannot take another document without loss.
         MultiDocumentTarget = "multi_document_target",
-        /// No grant admits the namespace.
+        /// No grant allows the namespace.
         NamespaceNotAuthorized = "NamespaceNotAuthorized",
-        /// No grant gives the branch.
+        /// No grant allows the branch.
         BranchNotAllowed = "BranchNotAllowed",
-        /// No grant gives the source namespace.
+        /// No grant allows the source namespace.
         SourceNamespaceNotAllowed = "SourceNamespaceNotAllowed",
-        /// No grant gives the cluster-scoped type.
+        /// No grant allows the cluster-scoped type.
         ClusterResourceNotAllowed = "ClusterResourceNotAllowed",
-        /// No grant gives the applier's namespace.
+        /// No grant allows the applier's namespace.
         ApplierNamespaceNotAllowed = "ApplierNamespaceNotAllowed",
     }
 );
 
 vocabulary!(
-    /// What exactly is wrong, finer than the code (`manifests.md` A4).
+    /// The specific problem, in more detail than the refusal code.
     IssueKind {
         /// Two documents claim one identity.
         DuplicateIdentity = "duplicate-identity",
@@ -106,7 +105,7 @@ vocabulary!(
         WriteEscapesScope = "write-escapes-scope",
         /// A file is read by several builds.
         WriteFanIn = "write-fan-in",
-        /// The build with the write applied is not what is wanted.
+        /// With the write applied, the build does not render the desired object.
         KustomizeRenderRefused = "kustomize-render-refused",
         /// A list element has no counterpart in the source.
         UnplaceableEdit = "unplaceable-edit",
@@ -118,7 +117,7 @@ vocabulary!(
         OrphansBuildEntry = "orphans-build-entry",
         /// A sensitive object would be written in plaintext.
         PlaintextSensitive = "plaintext-sensitive",
-        /// A kind that nothing knows.
+        /// An unknown kind.
         UnresolvedKrm = "unresolved-krm",
         /// A known type in the wrong namespace.
         OutOfScope = "out-of-scope",
@@ -126,7 +125,7 @@ vocabulary!(
 );
 
 vocabulary!(
-    /// What the refusal stops.
+    /// The scope that a refusal blocks.
     RefusalScope {
         /// Every write into the folder.
         Folder = "folder",
@@ -140,7 +139,7 @@ vocabulary!(
 );
 
 vocabulary!(
-    /// Who can lift the refusal.
+    /// The role that can resolve a refusal.
     Actor {
         /// Whoever edits the files in Git.
         Author = "author",
@@ -151,7 +150,7 @@ vocabulary!(
     }
 );
 
-/// Where in the repository something stands.
+/// A location in the repository.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Location {
     /// The file, from the root of the repository.
@@ -162,24 +161,24 @@ pub struct Location {
     pub field: Option<String>,
 }
 
-/// A refusal: a result, not an error. Its texts never hold content of an object.
+/// A decision not to write. It is a result, not an error, and its messages never contain object content.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Refusal {
     /// The reason that conditions and metrics use.
     pub code: RefusalCode,
-    /// What exactly is wrong.
+    /// The specific problem.
     pub issue: Option<IssueKind>,
-    /// What it stops.
+    /// The scope that it blocks.
     pub scope: RefusalScope,
     /// The object that could not be written.
     pub object: Option<ResourceId>,
-    /// Where the cause stands.
+    /// The location of the cause.
     pub at: Option<Location>,
-    /// Who can lift it.
+    /// The role that can resolve it.
     pub actor: Actor,
-    /// What happened, for a person.
+    /// A human-readable description.
     pub message: String,
-    /// What to do next, for that person.
+    /// A human-readable fix.
     pub remedy: String,
 }
 

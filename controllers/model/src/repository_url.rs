@@ -1,10 +1,10 @@
-//! Repository URLs, and when two of them name one repository.
+//! Repository URLs and their normalized identity.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A URL that cannot be a Git repository's.
+/// An invalid Git repository URL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("repository URL {shown:?} is not valid: {rule}")]
 pub struct InvalidUrl {
@@ -14,7 +14,7 @@ pub struct InvalidUrl {
     pub rule: &'static str,
 }
 
-/// How a repository is reached.
+/// The transport of a repository URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Scheme {
     /// `https://`
@@ -43,8 +43,8 @@ struct Parts {
     path: String,
 }
 
-/// A repository whatever way it is spelled: host and path without scheme, user, default port, `.git` or
-/// letter case. Two URLs with one id are one repository, so one branch of it has one writer.
+/// The normalized identity of a repository: host and path without scheme, user, default port, `.git` or letter case.
+/// URLs with the same id share one writer per branch.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RepositoryId(String);
 
@@ -136,7 +136,7 @@ impl RepositoryId {
 
 fn parse(text: &str) -> Result<Parts, &'static str> {
     if text.chars().any(|c| c.is_control() || c == ' ') {
-        return Err("it must not hold spaces or control characters");
+        return Err("it must not contain spaces or control characters");
     }
     let Some((scheme, rest)) = text.split_once("://") else {
         return parse_short(text);
@@ -154,7 +154,7 @@ fn parse(text: &str) -> Result<Parts, &'static str> {
         None => (None, authority),
         Some((user, _)) if user.contains(':') => {
             return Err(
-                "it must not hold a password: put the credential into the Secret that secretRef names",
+                "it must not contain a password: put the credential into the Secret that secretRef names",
             );
         }
         Some((user, address)) => (

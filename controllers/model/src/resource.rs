@@ -1,4 +1,4 @@
-//! What is mirrored: types, objects, and the collections that a watch covers.
+//! Identities of types, objects and watched collections.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::name::{Namespace, ObjectName};
 use crate::selector::Selector;
 
-/// A type whatever version it is served in: API group and plural resource name. Copies share the texts.
+/// A version-independent type: API group and plural resource name. Clones share the strings.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TypeId {
     /// The API group, empty for core.
@@ -66,7 +66,7 @@ impl ServedType {
     }
 }
 
-/// One object whatever version it is read in. The only key that is used for joining.
+/// The version-independent identity of an object. It is the only key used to match objects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ResourceId {
     /// Group and resource.
@@ -99,7 +99,7 @@ pub enum Scope {
 }
 
 impl Scope {
-    /// Says whether an object with this namespace lies in the scope.
+    /// Returns whether an object with this namespace lies in the scope.
     pub fn covers(&self, namespace: Option<&Namespace>) -> bool {
         match (self, namespace) {
             (Self::Cluster, None) | (Self::AllNamespaces, Some(_)) => true,
@@ -109,19 +109,19 @@ impl Scope {
     }
 }
 
-/// What one watch covers. Equal selections compare equal, because the selector is normalised.
+/// The type, scope and selector of one watch. The selector is normalized, so equal selections compare equal.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Collection {
     /// Group and resource.
     pub type_id: TypeId,
-    /// Where in the cluster.
+    /// The namespace scope.
     pub scope: Scope,
-    /// Which of the objects, by label.
+    /// The label selector.
     pub selector: Selector,
 }
 
 impl Collection {
-    /// Says whether the collection's type and scope hold the object, whatever its labels.
+    /// Returns whether the collection's type and scope hold the object, whatever its labels.
     pub fn holds(&self, id: &ResourceId) -> bool {
         self.type_id == id.type_id && self.scope.covers(id.namespace.as_ref())
     }
@@ -143,7 +143,7 @@ impl fmt::Display for Collection {
     }
 }
 
-/// Which types hold secrets: core `secrets` always, and those that the installer names.
+/// The sensitive types: core `secrets` and those in `--additional-sensitive-resources`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sensitivity {
     additional: BTreeSet<TypeId>,
@@ -161,7 +161,7 @@ impl Sensitivity {
             let text = entry.trim().to_lowercase();
             let (group, resource) = text.split_once('/').unwrap_or(("", &text));
             let grouped = text.contains('/');
-            // As `byType`, people and kubectl write types: taken as they are, these would protect nothing.
+            // These are the forms that `byType` and kubectl use. Taken literally, they would match no type.
             let is_no_group = grouped && ["", "v1", "core"].contains(&group);
             if resource.is_empty() || resource.contains(['/', '.']) || is_no_group {
                 bad.push(entry.to_owned());
@@ -211,7 +211,7 @@ impl Sensitivity {
         unserved
     }
 
-    /// Says whether objects of the type must be encrypted.
+    /// Returns whether objects of the type must be encrypted.
     pub fn is_sensitive(&self, type_id: &TypeId) -> bool {
         (type_id.group.is_empty() && &*type_id.resource == "secrets")
             || self.additional.contains(type_id)

@@ -31,7 +31,7 @@ impl Selector {
         Self(String::new())
     }
 
-    /// Says whether nothing is filtered out.
+    /// Returns whether nothing is filtered out.
     pub fn selects_all(&self) -> bool {
         self.0.is_empty()
     }
@@ -97,7 +97,7 @@ fn term(key: &str, operator: &str, values: &[String]) -> Result<String, InvalidS
     }
 }
 
-/// Says whether Kubernetes takes the text as the key of a label.
+/// Returns whether Kubernetes takes the text as the key of a label.
 pub fn is_label_key(key: &str) -> bool {
     let (prefix, name) = match key.split_once('/') {
         Some((prefix, name)) => (Some(prefix), name),

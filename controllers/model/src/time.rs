@@ -1,4 +1,4 @@
-//! Time as a value: deciding takes it as an argument.
+//! Time as a value, so that pure code can take it as an argument.
 
 use serde::{Deserialize, Serialize};
 

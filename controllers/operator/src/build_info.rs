@@ -1,17 +1,17 @@
-//! Which build this is.
+//! Build version information.
 
 use serde_json::json;
 
 /// The version of the product.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The commit that was built, where the build was told.
+/// The commit that was built, if it was provided at build time.
 pub const COMMIT: &str = match option_env!("GITOPS_REVERSER_COMMIT") {
     Some(commit) => commit,
     None => "unknown",
 };
 
-/// Returns what `/build-info` answers.
+/// Returns the response body of `/build-info`.
 pub fn as_json() -> String {
     json!({ "name": "gitops-reverser", "version": VERSION, "commit": COMMIT }).to_string()
 }

@@ -1,4 +1,4 @@
-//! What the process is told through its environment, read once at the edge.
+//! Environment variables, read once at startup.
 
 use model::Secret;
 
@@ -11,7 +11,7 @@ pub struct Environment {
     pub pod_namespace: Option<String>,
     /// `REDIS_PASSWORD`.
     pub redis_password: Option<Secret<String>>,
-    /// `BRANCH_BUFFER_MAX_SIZE`: serves where the flag is not given.
+    /// `BRANCH_BUFFER_MAX_SIZE`: used when the flag is not set.
     pub branch_buffer_max_size: Option<String>,
 }
 
@@ -23,7 +23,7 @@ pub const VARIABLES: [(&str, &str); 4] = [
     ),
     (
         "POD_NAME",
-        "The name under which events are reported. The chart sets it.",
+        "The name under which Events are reported. The chart sets it.",
     ),
     (
         "REDIS_PASSWORD",
@@ -31,7 +31,7 @@ pub const VARIABLES: [(&str, &str); 4] = [
     ),
     (
         "BRANCH_BUFFER_MAX_SIZE",
-        "Serves where `--branch-buffer-max-size` is not given.",
+        "Used when `--branch-buffer-max-size` is not set.",
     ),
 ];
 

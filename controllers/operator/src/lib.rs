@@ -1,9 +1,8 @@
-//! The `gitops-reverser` program as a library, so that tests can call it.
+//! The `gitops-reverser` binary as a library, so that tests can call it.
 //!
-//! Reads the command line and the environment, turns them into the settings of each part, starts the parts
-//! in order and stops them again. It decides nothing about Git, Kubernetes or manifests; that is in the
-//! crates it joins. Read [`flags`] and [`settings`] first, then [`wiring`] for the order of the start, and
-//! [`servers`] for what is served beside the extension API.
+//! Parses flags and environment into settings, then starts and stops the components in order. Git, Kubernetes and
+//! manifest logic lives in other crates. Start with [`flags`] and [`settings`]; [`wiring`] has the startup order and
+//! [`servers`] the probe and metrics servers.
 
 pub mod build_info;
 pub mod docs;

@@ -17,7 +17,7 @@ fn main() -> ExitCode {
     process::run(words, &Environment::of_this_process())
 }
 
-/// Keeps the panics of the YAML parser out of the log: each is caught and told as a fault of a file, with its line.
+/// Keeps YAML parser panics out of the log: each is caught and reported as an error with file and line.
 fn quieten_the_parser() {
     let loud = panic::take_hook();
     panic::set_hook(Box::new(move |info| {

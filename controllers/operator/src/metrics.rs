@@ -13,7 +13,7 @@ pub const PREFIX: &str = "gitopsreverser";
 const BUILD_INFO: FamilySpec<2> = FamilySpec {
     name: "build_info",
     labels: ["version", "commit"],
-    meaning: "Always 1; the labels say which build runs.",
+    meaning: "Always 1; the labels identify the running build.",
     act: "Never; join it to other series to see which build they come from.",
 };
 
@@ -24,29 +24,29 @@ const READY: FamilySpec<1> = FamilySpec {
     act: "A check stays 0 for minutes: the extension API has no endpoint, and namespaces cannot be deleted.",
 };
 
-/// The families of every crate while parts are still being added.
+/// The metrics of all crates, during registration.
 pub struct Metrics {
-    /// Takes what the remaining parts count.
+    /// Registers the metrics of the remaining components.
     pub registrar: Registrar,
     /// The availability of the APIService.
     pub availability: AvailabilityMetrics,
-    /// What branch writers count.
+    /// Metrics of the branch writers.
     pub branch: branch::metrics::Metrics,
-    /// What the push receiver counts.
+    /// Metrics of the push receiver.
     pub receiver: receiver::Metrics,
-    /// What the fact index and the resolver count.
+    /// Metrics of the fact index and the resolver.
     pub attribution: attribution::Metrics,
-    /// What the audit endpoint and the fact transport count.
+    /// Metrics of the audit endpoint and the fact transport.
     pub audit: audit::Metrics,
-    /// What sources count.
+    /// Metrics of the sources.
     pub source: source::Metrics,
 }
 
 impl Metrics {
-    /// Registers the families of every crate but the reconcilers, which bring their own.
+    /// Registers the metrics of every crate except the reconcilers, which register their own.
     ///
     /// # Errors
-    /// Returns the family whose name is taken or not legal, which is a fault of the program.
+    /// Fails on a duplicate or invalid metric name, which is a bug.
     pub fn register(
         readiness: &Readiness,
         directory: &DirectoryReader,

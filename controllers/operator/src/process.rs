@@ -1,4 +1,4 @@
-//! The life of the process: from the words on the command line to the exit code.
+//! Process lifecycle, from arguments to exit code.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -14,11 +14,11 @@ use crate::settings::Settings;
 use crate::{build_info, docs, logging, wiring};
 use offline::{FAILED, WRONG_INPUT, complain};
 
-/// How many threads serve everything that waits, at most; they get half of the cores. What takes long has threads of its
-/// own, so that more of these would cost memory and wake each other for nothing.
+/// The maximum number of async worker threads; half of the cores are used. Long jobs run on blocking threads, so more
+/// workers would only cost memory and wakeups.
 const WORKERS: usize = 4;
 
-/// How long jobs on threads of their own may take to end after everything else has.
+/// How long blocking jobs may delay the exit.
 const BLOCKING_JOBS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Does what the command line asks for and returns how it ended.
@@ -69,7 +69,7 @@ fn serve(settings: Settings) -> anyhow::Result<()> {
         .install_default()
         .is_err()
     {
-        anyhow::bail!("another TLS provider was installed before ours");
+        anyhow::bail!("another TLS crypto provider is already installed");
     }
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -84,21 +84,21 @@ fn serve(settings: Settings) -> anyhow::Result<()> {
         signals.shutdown().await;
         ended
     });
-    // Git jobs were told to end; one that hangs in the disk or the resolver does not keep the process.
+    // Git jobs are already cancelled; one that hangs on the disk or DNS must not block the exit.
     runtime.shutdown_timeout(BLOCKING_JOBS_TIMEOUT);
     ended?;
     tracing::info!("stopped");
     Ok(())
 }
 
-/// Cancels at the first signal and ends the process at the second, for who cannot wait for the drain.
+/// Starts the drain on the first signal and exits immediately on the second.
 async fn listen_for_signals(shutdown: CancellationToken) {
     let signals = signal(SignalKind::terminate())
         .and_then(|terminate| Ok((terminate, signal(SignalKind::interrupt())?)));
     let (mut terminate, mut interrupt) = match signals {
         Ok(signals) => signals,
         Err(error) => {
-            tracing::error!(%error, "signals cannot be received, so stopping will not drain");
+            tracing::error!(%error, "cannot install signal handlers; shutdown will not drain");
             return;
         }
     };

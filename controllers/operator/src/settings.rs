@@ -1,7 +1,6 @@
-//! Turns flags and environment into what each part needs to know.
+//! Converts flags and environment into the settings of each component.
 //!
-//! One function for each part, so that no other crate reads a flag or a variable. Everything was validated
-//! before: these functions only choose and rename.
+//! No other crate reads a flag or variable. The input is already validated.
 
 mod attribution;
 
@@ -21,13 +20,13 @@ use crate::flags::source::SourceFlags;
 use crate::flags::value::{Listen, ServiceReference};
 use crate::flags::{Flags, NotBuilt};
 
-/// The name of the Service, and of event reporters, where nothing else is said.
+/// The default name of the Service and of the Event reporter.
 const PRODUCT: &str = "gitops-reverser";
 
 /// Everything the operator needs to run.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Who this process is.
+    /// The identity of this process.
     pub identity: IdentitySettings,
     /// The clusters that are mirrored from.
     pub source: SourceSettings,
@@ -47,11 +46,11 @@ pub struct Settings {
     pub commit_request_ttl: Duration,
     /// The Lease that chooses the working process; `None` works without one.
     pub lease: Option<LeaseSettings>,
-    /// What was asked for and does not exist yet.
+    /// Flags that were set but are not implemented.
     pub not_built: Vec<NotBuilt>,
 }
 
-/// Who this process is in its own cluster.
+/// The identity of this process in the control cluster.
 #[derive(Debug, Clone)]
 pub struct IdentitySettings {
     /// The operator's namespace.
@@ -69,14 +68,14 @@ pub struct LeaseSettings {
     pub duration: Duration,
 }
 
-/// What watching clusters needs.
+/// Settings for source clusters.
 #[derive(Debug, Clone)]
 pub struct SourceSettings {
     /// The kubeconfig of the operator's own cluster, if one is named.
     pub kubeconfig: Option<PathBuf>,
     /// The `KubeProvider` objects that may use the operator's own identity.
     pub in_cluster_providers: BTreeSet<KubeProviderKey>,
-    /// Which types hold secrets.
+    /// The sensitive types.
     pub sensitivity: Sensitivity,
     /// Whether a kubeconfig may run a program.
     pub allow_kubeconfig_exec: bool,
@@ -84,20 +83,20 @@ pub struct SourceSettings {
     pub allow_kubeconfig_insecure_tls: bool,
 }
 
-/// What writing to Git needs.
+/// Settings for Git access.
 #[derive(Debug, Clone)]
 pub struct GitSettings {
-    /// Folder of the local stores.
+    /// Directory of the local stores.
     pub data_folder: PathBuf,
     /// Bytes that one branch may hold in unpublished writes.
     pub branch_buffer_bytes: u64,
-    /// Age after which an idle branch is looked at; `None` never looks.
+    /// Polling interval for an idle branch; `None` disables polling.
     pub refresh_interval: Option<Duration>,
     /// Shortest time between two pushes of a branch.
     pub push_interval: Duration,
-    /// Longest time for one call.
+    /// Maximum time for one call.
     pub call_timeout: Duration,
-    /// Longest time for one push cycle.
+    /// Maximum time for one push cycle.
     pub cycle_timeout: Duration,
     /// Whether credentials may travel over `http://`.
     pub allow_http_credentials: bool,
@@ -105,18 +104,18 @@ pub struct GitSettings {
     pub default_known_hosts: Option<ObjectName>,
     /// Whether a host without a known key is accepted.
     pub allow_missing_known_hosts: bool,
-    /// Where every step of every branch is recorded.
+    /// The file that records every step of every branch writer.
     pub record_steps: Option<PathBuf>,
 }
 
-/// What the extension API needs.
+/// Settings of the extension API.
 #[derive(Debug, Clone)]
 pub struct ApiSettings {
-    /// Where it listens.
+    /// The listen address.
     pub listen: Listen,
     /// The Service in front of it.
     pub service: ServiceReference,
-    /// Who registers it.
+    /// The component that registers the APIService.
     pub registration: Registration,
     /// How long it may be unavailable before that is reported.
     pub unavailable_timeout: Duration,
@@ -124,14 +123,14 @@ pub struct ApiSettings {
     pub owner: Option<ObjectName>,
 }
 
-/// What the servers for probes and metrics need.
+/// Settings of the probe, metrics and push receiver listeners.
 #[derive(Debug, Clone)]
 pub struct ServerSettings {
-    /// Where probes are answered.
+    /// The address for probes.
     pub health: Listen,
-    /// Where push notices are received.
+    /// The address for push notices.
     pub receiver: Listen,
-    /// Where metrics are served, in the open.
+    /// The address for metrics, served without authentication.
     pub metrics: Listen,
 }
 

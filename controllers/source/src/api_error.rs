@@ -1,13 +1,13 @@
-//! What can go wrong between us and an API server, judged by codes and never by text.
+//! API server errors, classified by status code and never by message text.
 
 use std::time::Duration;
 
 use kube::core::Status;
 
-/// What a fault means for whoever made the call.
+/// The class of an API error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ApiErrorKind {
-    /// The resourceVersion is too old or too large, so the state has to be observed anew.
+    /// The resourceVersion is too old or too large, so the state has to be observed again.
     Expired,
     /// The server does not offer initial events on this watch.
     StreamingUnsupported,
@@ -23,13 +23,13 @@ pub(crate) enum ApiErrorKind {
     Unavailable,
 }
 
-/// A call that did not work. The message is safe to show: it holds nothing of an object.
+/// A failed API call. The message is safe to show: it contains no object content.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub(crate) struct ApiError {
     pub(crate) kind: ApiErrorKind,
     pub(crate) message: String,
-    /// How long the server asked to be left alone.
+    /// The retry delay that the server requested.
     pub(crate) retry_after: Option<Duration>,
 }
 
@@ -43,7 +43,7 @@ impl ApiError {
         }
     }
 
-    /// Judges a `Status` that the server sent instead of an answer or in the middle of a stream.
+    /// Classifies a `Status` received as a response or in a watch stream.
     pub(crate) fn from_status(status: &Status) -> Self {
         let details = status.details.as_ref();
         let retry_after = details
@@ -98,12 +98,12 @@ impl From<kube::Error> for ApiError {
             kube::Error::Api(status) => Self::from_status(status),
             // The text of such an error quotes what it could not read, which may be a secret.
             kube::Error::SerdeError(error) => Self::unavailable(format!(
-                "the API server sent something that cannot be read (line {}, column {})",
+                "cannot decode the API server's response (line {}, column {})",
                 error.line(),
                 error.column()
             )),
             kube::Error::ReadEvents(_) => {
-                Self::unavailable(format!("the watch broke off: {}", root_cause(&error)))
+                Self::unavailable(format!("the watch was interrupted: {}", root_cause(&error)))
             }
             _ => Self {
                 kind: ApiErrorKind::TryLater,

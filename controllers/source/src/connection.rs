@@ -1,4 +1,4 @@
-//! The way to the API server of a source cluster.
+//! The connection to a source cluster's API server.
 
 use attribution::Resolver;
 use kube::Client;
@@ -6,8 +6,7 @@ use model::ServedType;
 
 use crate::watch::author::AuthorResolver;
 
-/// The way to the API server of a source cluster, with the credential. Whoever passes it on need not know its
-/// protocol.
+/// An authenticated client of a source cluster, opaque so that callers need not depend on the Kubernetes client.
 #[derive(Clone)]
 pub struct Connection(pub(crate) Client, Location, pub(crate) AuditRoute);
 

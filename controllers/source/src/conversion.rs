@@ -1,4 +1,4 @@
-//! One state of one object in another version of its type. Converting is the API server's business (D58).
+//! Reads a state of an object in another API version. The API server does the conversion.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,18 +16,18 @@ use crate::watch::connection::KubeCollection;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Connection {
-    /// Reads the state of an object that a watch delivered once more, in another version. `None` where the server has no
-    /// such version, or has forgotten that state and the object was changed since: a later state is somebody else's edit.
+    /// Reads the delivered state of an object in another API version. Returns `None` if that version is not served, or
+    /// if the state was compacted and the object has changed since: a later state is a different edit.
     ///
     /// # Errors
-    /// Says why the server cannot be asked, in words that are safe to show.
+    /// Returns a message that is safe to show if the request fails.
     pub async fn read_as(
         &self,
         object: &DesiredObject,
         version: &str,
         settings: &Settings,
     ) -> Result<Option<DesiredObject>, String> {
-        // It comes out of a file and goes into an address.
+        // The version comes from a file and becomes part of a URL.
         if version.is_empty()
             || !version
                 .bytes()

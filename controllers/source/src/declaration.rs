@@ -1,4 +1,4 @@
-//! What a target wants to mirror from a source.
+//! Declarations of what each target mirrors from a source.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use crate::sink::Sink;
 pub struct TargetDeclaration {
     /// The target.
     pub target: TargetKey,
-    /// Counts the declarations of the target, so that readers of the board can tell which one was answered.
+    /// Increases with each declaration, so that readers of the board know which one a view reflects.
     pub generation: u64,
-    /// Where its changes go. The same `Arc` in a later declaration means the same place; another one starts
-    /// every watch of the target anew, because a new place knows nothing yet.
+    /// The destination of its changes. A different `Arc` in a later declaration restarts all watches of the target,
+    /// because the new sink has no state yet.
     pub sink: Arc<dyn Sink>,
-    /// What is selected.
+    /// The rules that select objects.
     pub rules: Vec<RuleDeclaration>,
 }
 
@@ -29,7 +29,7 @@ pub struct RuleDeclaration {
     pub rule: RuleKey,
     /// When it was created; of two rules that overlap, the older one stays.
     pub created_at: Millis,
-    /// What it selects; an object that any item selects is mirrored.
+    /// The rule's items; an object that any item selects is mirrored.
     pub items: Vec<ItemDeclaration>,
     /// The grant of a ClusterWatchRule. An item without `apiGroups` can only be checked against discovery, so
     /// every plan checks the rule again.
@@ -56,9 +56,9 @@ pub struct ItemDeclaration {
     pub api_groups: Option<Vec<String>>,
     /// Served versions, or `*`; absent means the preferred one.
     pub api_versions: Option<Vec<String>>,
-    /// Where. [`Scope::Cluster`] selects only cluster-scoped types, the others only namespaced ones.
+    /// The namespace scope. [`Scope::Cluster`] selects only cluster-scoped types, the others only namespaced ones.
     pub scope: Scope,
-    /// Which of the objects, by label.
+    /// The label selector.
     pub selector: Selector,
 }
 

@@ -1,4 +1,4 @@
-//! How others talk to a source.
+//! The handle for sending commands to a source.
 
 use model::{Collection, TargetKey};
 use tokio::sync::mpsc;
@@ -14,11 +14,11 @@ pub fn channel() -> (SourceHandle, Inbox) {
     (SourceHandle { sender }, Inbox(receiver))
 }
 
-/// The end that a source reads; goes into [`Source::run`](crate::Source::run).
+/// The receiving end of the command channel; pass it to [`Source::run`](crate::Source::run).
 #[derive(Debug)]
 pub struct Inbox(pub(crate) mpsc::Receiver<Command>);
 
-/// Talks to a source. Cheap to clone.
+/// Sends commands to a source. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct SourceHandle {
     sender: mpsc::Sender<Command>,
@@ -26,19 +26,19 @@ pub struct SourceHandle {
 
 /// The source has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the source has ended; look up the one that runs now")]
+#[error("the source has stopped; get a handle to the current one")]
 pub struct SourceGone;
 
-/// What a source can be asked to do.
+/// A command for a source.
 #[derive(Debug)]
 pub(crate) enum Command {
     /// Mirror this target as declared.
     Declare(TargetDeclaration),
     /// Stop mirroring the target.
     Withdraw(TargetKey),
-    /// Observe one collection of the target anew, or all of them.
+    /// Observe one collection of the target again, or all of them.
     Resync(TargetKey, Option<Collection>),
-    /// Ask the cluster now what it serves.
+    /// Refresh discovery now.
     RefreshDiscovery,
 }
 
@@ -52,7 +52,7 @@ impl SourceHandle {
         self.send(Command::Declare(declaration)).await
     }
 
-    /// Stops every watch of the target. What was not handed over yet is dropped.
+    /// Stops every watch of the target. What was not delivered yet is dropped.
     ///
     /// # Errors
     /// Fails when the source has ended.
@@ -60,8 +60,8 @@ impl SourceHandle {
         self.send(Command::Withdraw(target)).await
     }
 
-    /// Asks for a fresh snapshot of one collection, or of every collection of the target. A handover that is
-    /// under way is finished first.
+    /// Asks for a fresh snapshot of one collection, or of every collection of the target. A delivery that is under way
+    /// is finished first.
     ///
     /// # Errors
     /// Fails when the source has ended.

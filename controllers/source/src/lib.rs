@@ -1,13 +1,12 @@
-//! A source cluster: which types it serves, what is watched on it, and the collection watches.
+//! A source cluster: discovery, watch plans and collection watches.
 //!
-//! One [`Source`] works for one `KubeProvider`. It asks the cluster what it serves ([`catalog`]), turns the
-//! rules that each target declares into collections ([`plan`]), and keeps one watch for each collection of
-//! each target (`watch`). What a watch sees goes to the target's [`Sink`]; how it is doing is published on
-//! the board. It does not know Git, the kinds of the configuration, or who may watch what: whoever declares
-//! a target has already decided that.
+//! Each [`Source`] serves one `KubeProvider`. It discovers the cluster's types ([`catalog`]), resolves each target's
+//! rules into collections ([`plan`]), and runs one watch per target and collection (`watch`). Changes go to the
+//! target's [`Sink`] and status goes to the board. The crate knows neither Git nor the CRDs; the caller authorizes a
+//! target before declaring it.
 //!
-//! Read [`declaration`] and [`sink`] first (what goes in and what comes out), then [`catalog`], [`plan`] and
-//! `watch::session` (all pure), and last `watch::run` and `actor`, which do what those decide.
+//! Start with [`declaration`] and [`sink`] (input and output), then the pure [`catalog`], [`plan`] and
+//! `watch::session`, and last `watch::run` and `actor`, which do the I/O.
 
 pub mod declaration;
 pub mod handle;

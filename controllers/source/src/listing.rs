@@ -19,7 +19,7 @@ impl Connection {
     /// Passes each object of a collection to `take`, or only the one with the given name.
     ///
     /// # Errors
-    /// Says why the collection cannot be read, in words that are safe to show, or returns the error of `take`.
+    /// Returns why the collection cannot be read, in words that are safe to show, or returns the error of `take`.
     pub async fn list(
         &self,
         collection: &Collection,

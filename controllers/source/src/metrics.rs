@@ -1,7 +1,7 @@
-//! What is counted about sources and their watches.
+//! Metrics of sources and their watches.
 //!
-//! Each event is counted once, by what became of it. Labels are closed enums, so a family cannot grow by
-//! what a cluster says; the name of a mirrored object is never a label.
+//! Each event is counted once, by outcome. Labels are closed enums, so a cluster cannot inflate their cardinality;
+//! names of mirrored objects are never labels.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use board::{DirectoryReader, StreamState};
 use model::{KubeProviderKey, ServedType, TargetKey};
 use prometheus::{Histogram, IntCounter, IntGauge};
 
-/// Declares a closed vocabulary of one label.
+/// Declares the enum of a label's values.
 macro_rules! label {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $text:literal),+ $(,)? }) => {
         $(#[$doc])*
@@ -30,9 +30,9 @@ macro_rules! label {
 }
 
 label!(
-    /// What became of one event of a stream. Initial events become one snapshot and are not counted here.
+    /// The outcome of a watch event. Initial events become one snapshot and are not counted here.
     EventOutcome {
-        /// It was handed over.
+        /// It was delivered.
         Routed = "routed",
         /// The mirror has it already.
         Unchanged = "unchanged",
@@ -56,9 +56,9 @@ label!(
 label!(
     /// Why one connection ended.
     SessionEnd {
-        /// The history that it had to go on from is gone.
+        /// The resourceVersion to resume from has expired.
         Expired = "expired",
-        /// It broke.
+        /// The connection failed.
         Error = "error",
         /// It was stopped from our side.
         Stopped = "stopped",
@@ -70,13 +70,13 @@ label!(
 label!(
     /// How a connection begins.
     Recovery {
-        /// From where the last one was.
+        /// Resumed from the cursor.
         CursorResume = "cursor_resume",
-        /// Anew, because the target asked for it.
+        /// A replay that the target requested.
         TypeReconcile = "type_reconcile",
-        /// Anew.
+        /// A replay through a streaming list.
         Replay = "replay",
-        /// Anew, from a list.
+        /// A replay through LIST.
         ListFallback = "list_fallback",
     }
 );
@@ -84,7 +84,7 @@ label!(
 label!(
     /// How a round of discovery ended.
     RefreshOutcome {
-        /// The types are others than before.
+        /// The types changed.
         Changed = "changed",
         /// The types are the same.
         Unchanged = "unchanged",
@@ -106,14 +106,14 @@ label!(
 const PLAN_PASSES: FamilySpec<2> = FamilySpec {
     name: "watch_plan_passes_total",
     labels: ["source_cluster", "trigger"],
-    meaning: "Passes that matched rules with the served types, by trigger: declaration or discovery.",
+    meaning: "Watch planning passes, by trigger: declaration or discovery.",
     act: "discovery grows steadily: a CRD or APIService of the source cluster keeps changing.",
 };
 const PLAN_SECONDS: FamilySpec<1> = FamilySpec {
     name: "watch_plan_pass_duration_seconds",
     labels: ["source_cluster"],
-    meaning: "Seconds that one planning pass took.",
-    act: "Seconds: many targets with wildcard rules share one source cluster.",
+    meaning: "Duration of a watch planning pass, in seconds.",
+    act: "Passes take seconds: many targets with wildcard rules share one source cluster.",
 };
 const PLAN_DIRTY: FamilySpec<1> = FamilySpec {
     name: "watch_plan_dirty_targets",
@@ -131,14 +131,14 @@ const EVENTS: FamilySpec<6> = FamilySpec {
         "resource",
         "outcome",
     ],
-    meaning: "Live events of watches, by what became of each; initial events become a snapshot and are not counted here.",
+    meaning: "Live watch events by outcome; initial events become a snapshot and are not counted here.",
     act: "stream_error or route_failed grow steadily: read the StreamsRunning condition of the target.",
 };
 const HANDLING: FamilySpec<3> = FamilySpec {
     name: "watch_event_handling_seconds",
     labels: ["group", "version", "resource"],
-    meaning: "Seconds that a watch was busy with one event, handing over included.",
-    act: "The upper end grows: the branch takes changes in too slowly.",
+    meaning: "Time to process one watch event, including delivery to the branch, in seconds.",
+    act: "High percentiles grow: the branch accepts changes too slowly.",
 };
 const SESSIONS_ENDED: FamilySpec<6> = FamilySpec {
     name: "watch_sessions_ended_total",
@@ -150,8 +150,8 @@ const SESSIONS_ENDED: FamilySpec<6> = FamilySpec {
         "resource",
         "reason",
     ],
-    meaning: "Connections of watches that ended, by reason; closed is the ordinary end after some minutes.",
-    act: "error grows: the way to the source cluster is unstable.",
+    meaning: "Ended watch connections by reason; closed is the API server's normal timeout.",
+    act: "error grows: the connection to the source cluster is unstable.",
 };
 const REPLAY: FamilySpec<5> = FamilySpec {
     name: "watch_replay_duration_seconds",
@@ -163,7 +163,7 @@ const REPLAY: FamilySpec<5> = FamilySpec {
         "resource",
     ],
     meaning: "Seconds from opening a replay to the acceptance of its snapshot.",
-    act: "Minutes: the collection is very large or the branch is slow to take it.",
+    act: "Replays take minutes: the collection is very large or the branch is slow to accept it.",
 };
 const RECOVERY: FamilySpec<5> = FamilySpec {
     name: "watch_recovery_total",
@@ -174,31 +174,31 @@ const RECOVERY: FamilySpec<5> = FamilySpec {
         "resource",
         "mode",
     ],
-    meaning: "How connections of watches began: from a cursor, or anew.",
-    act: "replay grows without a cause that you know: history expires before watches come back.",
+    meaning: "Started watch connections by mode: resumed from a resourceVersion, or a full replay.",
+    act: "replay grows unexpectedly: resourceVersions expire before watches reconnect.",
 };
 const CATALOG_RESOURCES: FamilySpec<2> = FamilySpec {
     name: "api_catalog_resources",
     labels: ["source_cluster", "state"],
-    meaning: "Types of a source by whether they can be followed: allowed or excluded.",
+    meaning: "Types of a source by whether they can be watched: allowed or excluded.",
     act: "Never by itself.",
 };
 const CATALOG_GROUP_VERSIONS: FamilySpec<2> = FamilySpec {
     name: "api_catalog_group_versions",
     labels: ["source_cluster", "state"],
-    meaning: "Group versions of a source by whether they answer: trusted or degraded.",
+    meaning: "Group versions of a source by discovery state: trusted or degraded.",
     act: "degraded is not 0: an APIService of the source cluster is down.",
 };
 const CATALOG_REFRESH: FamilySpec<2> = FamilySpec {
     name: "api_catalog_refresh_total",
     labels: ["source_cluster", "outcome"],
-    meaning: "Rounds of discovery by outcome: changed, unchanged or error.",
+    meaning: "Discovery refreshes by outcome: changed, unchanged or error.",
     act: "error grows: the source cluster does not answer.",
 };
 const CATALOG_REFRESH_SECONDS: FamilySpec<2> = FamilySpec {
     name: "api_catalog_refresh_duration_seconds",
     labels: ["source_cluster", "outcome"],
-    meaning: "Seconds that a round of discovery took.",
+    meaning: "Duration of a discovery refresh, in seconds.",
     act: "It grows: the source cluster's API server is slow.",
 };
 const CATALOG_GENERATION: FamilySpec<1> = FamilySpec {
@@ -215,13 +215,13 @@ const TYPES: FamilySpec<4> = FamilySpec {
         "gittarget_name",
         "state",
     ],
-    meaning: "Watched collections of a target by the state of their stream, read at the scrape.",
+    meaning: "Watched collections of a target by stream state, at scrape time.",
     act: "blocked is not 0 for minutes: read the StreamsRunning condition of the target.",
 };
 const STREAMS_OPEN: FamilySpec<3> = FamilySpec {
     name: "watch_streams_open",
     labels: ["source_cluster", "gittarget_namespace", "gittarget_name"],
-    meaning: "Streams of a target that deliver live events, read at the scrape.",
+    meaning: "Streams of a target that deliver live events, at scrape time.",
     act: "It is below the number of collections for minutes.",
 };
 
@@ -352,7 +352,7 @@ impl Metrics {
     }
 }
 
-/// What is known about the types of a source, in numbers.
+/// Counts of a source's types, for metrics.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct CatalogState {
     pub(crate) allowed: usize,

@@ -1,48 +1,48 @@
-//! Where a watch hands over what it saw.
+//! The interface through which watches deliver changes.
 
 use futures::future::BoxFuture;
 use model::{Collection, Delivery, Snapshot, TargetKey};
 
-/// The place that a target's changes go to. Implemented outside, over the handle of a branch.
+/// The destination of a target's changes, implemented elsewhere on top of a branch handle.
 ///
-/// A future that is dropped before it answers leaves open whether the place has what it was given. A watch drops one
-/// only when it ends, and whoever watches after it begins with a replay.
+/// If a future is dropped before it completes, the sink may or may not have the change. A watch only drops one when it
+/// ends, and its successor starts with a replay.
 pub trait Sink: Send + Sync + 'static {
-    /// Hands over one change; waits until it is accepted.
+    /// Delivers one change; waits until it is accepted.
     fn offer(&self, delivery: Delivery) -> BoxFuture<'_, Handover>;
 
-    /// Hands over one change and waits only until its place in the order is fixed. The answer comes when the
-    /// change is accepted, so that one watch can have several on their way to the disk.
+    /// Enqueues a change and waits only until its order is fixed. The result resolves when the change is accepted, so
+    /// that one watch can have several in flight.
     fn enqueue(&self, delivery: Delivery) -> BoxFuture<'_, Acceptance> {
         Box::pin(async move { Acceptance::of(std::future::ready(self.offer(delivery).await)) })
     }
 
-    /// Hands over a complete object set; waits until it is accepted.
+    /// Delivers a complete object set; waits until it is accepted.
     fn snapshot(&self, snapshot: Snapshot) -> BoxFuture<'_, Handover>;
 
-    /// Says that the target is no longer fed from the collection, after everything that was handed over from it
-    /// and before anything that another watch hands over in its place.
+    /// Signals that the collection no longer feeds the target. Ordered after all its deliveries and before those of any
+    /// replacement watch.
     fn forget(&self, target: TargetKey, collection: Collection) -> BoxFuture<'_, Handover>;
 
-    /// Says whether the place has stopped taking changes in; shown as the reason why a watch waits.
+    /// Returns whether the sink has paused intake; reported as the reason why a watch waits.
     fn intake_paused(&self) -> bool;
 }
 
-/// The answer to a handover, which may still be on its way.
+/// The pending result of a delivery.
 pub struct Acceptance(pub(crate) BoxFuture<'static, Handover>);
 
 impl Acceptance {
-    /// Takes the future that gives the answer.
+    /// Wraps the future that yields the result.
     pub fn of(answer: impl Future<Output = Handover> + Send + 'static) -> Self {
         Self(Box::pin(answer))
     }
 }
 
-/// How a handover ended.
+/// The result of a delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Handover {
     /// The change is taken and will not be lost.
     Accepted,
-    /// The place is gone, so the watch ends.
+    /// The sink is closed, so the watch ends.
     Closed,
 }

@@ -1,4 +1,4 @@
-//! Files that have no store behind them.
+//! An in-memory file tree, without a Git store.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl FilesInMemory {
         self.files.put(path, entry);
     }
 
-    /// Takes an entry away, and every folder that becomes empty.
+    /// Removes an entry and any folders that become empty.
     pub fn remove(&mut self, path: &RepoPath) {
         self.files.remove(path);
     }
@@ -69,7 +69,7 @@ impl Contents for FilesInMemory {
             Some(bytes) => Ok(Content::Bytes(Arc::clone(bytes))),
             None => Err(ReadError {
                 id: *id,
-                source: "it was never put there".into(),
+                source: "content not found in memory".into(),
             }),
         }
     }

@@ -1,7 +1,7 @@
-//! What a commit holds, as plain values: entries by path, and their content on demand.
+//! The tree of a commit as plain values: entries by path, with content loaded on demand.
 //!
-//! [`Files`] shares every folder that two commits have in common, so that taking the next commit costs what
-//! changed and not what there is. Content is not held: whoever needs the bytes of a file asks [`Contents`].
+//! [`Files`] shares unchanged folders between commits, so loading the next commit costs time proportional to the
+//! change. File content is read through [`Contents`].
 
 mod memory;
 mod nodes;
@@ -14,7 +14,7 @@ use crate::path::{FolderPath, RepoPath};
 pub use memory::FilesInMemory;
 pub use nodes::{Named, Nodes};
 
-/// The hash that a store knows an object by. Equal ids mean equal content.
+/// The hash of an object in the store. Equal ids mean equal content.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ContentId {
     length: u8,
@@ -26,7 +26,7 @@ pub struct ContentId {
 pub enum FileEntry {
     /// A regular file.
     Regular {
-        /// What it holds.
+        /// The id of its content.
         content: ContentId,
         /// Whether the mode is `100755`; an edit keeps it.
         executable: bool,
@@ -40,28 +40,28 @@ pub enum FileEntry {
 /// A folder of a commit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Directory {
-    /// The hash that the store knows the folder by, where it does. Two folders with one id are equal.
+    /// The folder's hash in the store, if known. Folders with the same id are equal.
     pub id: Option<ContentId>,
-    /// What it holds.
+    /// The folder's children.
     pub nodes: Nodes,
-    /// How many entries in it and below have a name that no path of ours can hold, or are nested too deep.
-    /// They are in the commit and stay there; nothing of ours reads them.
+    /// The number of entries, at any depth, whose name is not a valid path or that are nested too deeply. They stay in
+    /// the commit and are never read.
     pub left_out: usize,
-    /// Those of them that stand in this folder and have such a name, in any order.
+    /// The entries directly in this folder that have an invalid name, in any order.
     pub unusable: Vec<Unusable>,
 }
 
-/// A file that no path of ours can hold. It is known by its name, so that a person learns of it.
+/// A file whose name is not a valid path. The name is kept so that it can be reported.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unusable {
-    /// Its name, or its path where the folder that holds it has such a name, in the bytes that it was found with.
+    /// The raw bytes of its name, or of its path if the invalid name is that of its folder.
     pub name: Arc<[u8]>,
     /// The rule that it breaks.
     pub rule: &'static str,
 }
 
 impl Unusable {
-    /// Returns the name with everything escaped that a reader would not see as it is.
+    /// Returns the name with invisible and unprintable characters escaped.
     pub fn escaped(&self) -> String {
         let mut shown = String::new();
         for part in self.name.utf8_chunks() {
@@ -80,7 +80,7 @@ impl Unusable {
     }
 }
 
-/// One name in a folder.
+/// A child of a folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Node {
     /// A file, a link or a submodule.
@@ -95,62 +95,62 @@ pub struct Files {
     root: Arc<Directory>,
 }
 
-/// What became of a path between two commits.
+/// A change to a path between two commits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileChange {
     /// The path.
     pub path: RepoPath,
-    /// What is there now; `None` when nothing is.
+    /// The new entry; `None` if it was deleted.
     pub entry: Option<FileEntry>,
 }
 
-/// The largest file whose content is read, and the largest one that is written: room for the objects of a cluster,
-/// of which one has a MiB and a half, several in one file and in any spelling.
+/// The maximum size of a file that is read or written. It fits several objects of the maximum size (1.5 MiB) in any
+/// YAML style.
 pub const LARGEST_FILE: u64 = 8 << 20;
 
-/// What a file holds.
+/// The content of a file.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Content {
     /// These bytes.
     Bytes(Arc<[u8]>),
-    /// More than is ever read.
+    /// The file exceeds the size limit and was not read.
     TooLarge {
         /// The size in bytes.
         size: u64,
     },
 }
 
-/// A content that could not be read. The write that needed it fails and is tried again (PI-8).
+/// An error reading file content. The write that needed it fails and is retried.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot read {id:?}")]
 pub struct ReadError {
-    /// What was asked for.
+    /// The requested content.
     pub id: ContentId,
-    /// What went wrong below.
+    /// The underlying error.
     #[source]
     pub source: Box<dyn std::error::Error + Send + Sync>,
 }
 
 /// Reads the content of files.
 pub trait Contents {
-    /// Returns what a file holds.
+    /// Reads the content of a file.
     ///
     /// # Errors
-    /// Returns what went wrong where the content cannot be read.
+    /// Fails if the content cannot be read.
     fn read(&self, id: &ContentId) -> Result<Content, ReadError>;
 }
 
-/// The entries of a commit with the way to their content.
+/// The entries of a commit and a reader for their content.
 #[derive(Clone, Copy)]
 pub struct FileTree<'a> {
     /// The entries.
     pub files: &'a Files,
-    /// Where their content is.
+    /// The reader for their content.
     pub contents: &'a dyn Contents,
 }
 
 impl ContentId {
-    /// Takes a hash of 1 to 32 bytes; what is longer is cut.
+    /// Wraps a hash of 1 to 32 bytes; a longer one is truncated.
     pub fn new(hash: &[u8]) -> Self {
         let mut bytes = [0; 32];
         let length = hash.len().min(bytes.len());
@@ -185,12 +185,12 @@ impl Node {
 }
 
 impl Directory {
-    /// Returns what has this name.
+    /// Returns the child with this name.
     pub fn get(&self, name: &str) -> Option<&Node> {
         self.nodes.get(name).map(|(_, node)| node)
     }
 
-    /// Says whether two folders are one, without looking into them.
+    /// Returns whether two folders are identical, without comparing their entries.
     fn is(self: &Arc<Self>, other: &Arc<Self>) -> bool {
         Arc::ptr_eq(self, other) || (self.id.is_some() && self.id == other.id)
     }
@@ -222,7 +222,7 @@ impl Directory {
 }
 
 impl Files {
-    /// Takes a folder and what is below it. `path` is where the folder is in the repository.
+    /// Creates a tree from a folder located at `path` in the repository.
     pub fn new(path: &FolderPath, directory: Arc<Directory>) -> Self {
         let mut root = directory;
         let parts: Vec<&str> = path
@@ -261,12 +261,12 @@ impl Files {
         }
     }
 
-    /// Says whether something lies below the path.
+    /// Returns whether something lies below the path.
     pub fn is_folder(&self, path: &RepoPath) -> bool {
         matches!(self.root.find(path.as_str()), Some(Node::Folder(_)))
     }
 
-    /// Says whether there is no entry.
+    /// Returns whether there is no entry.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -284,7 +284,7 @@ impl Files {
         put(&mut self.root, &parts, entry);
     }
 
-    /// Takes an entry away, and every folder that becomes empty.
+    /// Removes an entry and any folders that become empty.
     pub fn remove(&mut self, path: &RepoPath) {
         let parts: Vec<&str> = path.parts().collect();
         remove(&mut self.root, &parts);
@@ -302,14 +302,14 @@ impl Files {
         self.root.visit("", &mut visit);
     }
 
-    /// Returns what differs from an earlier commit. Folders that both share are not looked into.
+    /// Returns the changes since an earlier commit, skipping shared folders.
     pub fn changes_since(&self, before: &Self) -> Vec<FileChange> {
         let mut changes = Vec::new();
         compare(Some(&before.root), Some(&self.root), "", &mut changes);
         changes
     }
 
-    /// Returns what differs below one folder. What stands elsewhere is not looked at.
+    /// Returns the changes below one folder only.
     pub fn changes_since_below(&self, before: &Self, folder: &FolderPath) -> Vec<FileChange> {
         let mut changes = Vec::new();
         let prefix = folder.as_repo_path().map_or("", RepoPath::as_str);
@@ -395,7 +395,7 @@ fn put(directory: &mut Arc<Directory>, parts: &[&str], entry: FileEntry) {
     if rest.is_empty() {
         return directory.nodes.insert((*name).into(), Node::Entry(entry));
     }
-    // Taken out meanwhile, so that it is copied only where another state has it too.
+    // Removed temporarily, so that it is cloned only if another snapshot shares it.
     let (name, mut folder) = match directory.nodes.remove(name) {
         Some((name, Node::Folder(folder))) => (name, folder),
         Some((_, Node::Entry(_))) | None => ((*name).into(), Arc::default()),

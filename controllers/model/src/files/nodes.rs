@@ -1,21 +1,21 @@
-//! The names of one folder, in chunks that its states share.
+//! The children of a folder, stored in chunks that snapshots share.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Node;
 
-/// How many names a chunk is made with. One that grows to twice as many is split.
+/// The initial chunk size. A chunk is split when it doubles.
 const CHUNK: usize = 64;
 
-/// A name with what stands under it.
+/// A name and its node.
 pub type Named = (Arc<str>, Node);
 
-/// What a folder holds, sorted by name, each name once. A copy shares every chunk until one of its names changes, so
-/// the next state of a folder of ten thousand files costs a few dozen of them.
+/// The children of a folder, sorted by unique name. Clones share each chunk until it changes, so an edit in a folder of
+/// ten thousand files copies a few dozen entries.
 #[derive(Debug, Clone, Default)]
 pub struct Nodes {
-    /// None is empty.
+    /// No chunk is empty.
     chunks: Vec<Arc<Vec<Named>>>,
 }
 
@@ -30,18 +30,18 @@ impl Nodes {
         self.chunks.iter().map(|chunk| chunk.len()).sum()
     }
 
-    /// Says whether there is no name.
+    /// Returns whether there is no name.
     pub fn is_empty(&self) -> bool {
         self.chunks.is_empty()
     }
 
-    /// Returns a name as it is held, with what stands under it.
+    /// Returns the stored name and its node.
     pub fn get(&self, name: &str) -> Option<&Named> {
         let chunk = self.chunks.get(self.chunk_of(name))?;
         Some(&chunk[position(chunk, name).ok()?])
     }
 
-    /// Puts a node, in the place of one of the same name.
+    /// Inserts a node, replacing one of the same name.
     pub fn insert(&mut self, name: Arc<str>, node: Node) {
         let at = self.chunk_of(&name);
         let Some(chunk) = self.chunks.get_mut(at) else {
@@ -59,7 +59,7 @@ impl Nodes {
         }
     }
 
-    /// Takes a name out, and returns it with what stood under it.
+    /// Removes a name and returns it with its node.
     pub fn remove(&mut self, name: &str) -> Option<Named> {
         let at = self.chunk_of(name);
         let chunk = self.chunks.get_mut(at)?;
@@ -71,7 +71,7 @@ impl Nodes {
         Some(removed)
     }
 
-    /// Returns the names outside of the chunks that another state has too. All that differs is among them.
+    /// Returns the entries of chunks that are not shared with another snapshot. They include every difference.
     pub(super) fn not_shared_with<'a>(
         &'a self,
         other: &Self,
@@ -90,7 +90,7 @@ impl Nodes {
 }
 
 impl From<Vec<Named>> for Nodes {
-    /// Takes names in any order. Of a name that stands twice the first counts.
+    /// Accepts names in any order. Of duplicates, the first wins.
     fn from(mut all: Vec<Named>) -> Self {
         all.sort_by(|(a, _), (b, _)| a.cmp(b));
         all.dedup_by(|(a, _), (b, _)| a == b);

@@ -1,5 +1,5 @@
-//! What single kinds lose: fields that the API server or a controller filled in and that a person
-//! cannot have meant. Matched on group and kind, so a custom `Service` keeps its fields.
+//! Removes kind-specific fields that the API server or a controller allocated. Rules match on group and kind, so a
+//! custom `Service` keeps its fields.
 
 use serde_json::{Map, Value};
 
@@ -102,7 +102,7 @@ impl Taker<'_> {
         }
     }
 
-    /// Takes a field that the binding controller filled in, and keeps one that somebody else set.
+    /// Withholds a field that the binding controller filled in; keeps it if another manager set it.
     fn bound(&mut self, path: &[&str]) {
         let steps: Vec<Step<'_>> = path.iter().map(|field| Step::Field(field)).collect();
         if owners(self.metadata, &steps)
@@ -113,8 +113,7 @@ impl Taker<'_> {
         }
     }
 
-    /// Takes the selector and the labels that the API server generates for a Job, unless the person wrote
-    /// the selector.
+    /// Withholds the selector and labels that the API server generates for a Job, unless the user wrote the selector.
     fn job(&mut self) {
         if self
             .at(&["spec", "manualSelector"])

@@ -1,4 +1,4 @@
-//! Fields that stay in the value although no person wrote them.
+//! Finds fields that the cluster filled in but that stay in the sanitized object.
 
 use serde_json::{Map, Value};
 
@@ -6,10 +6,10 @@ use super::managers::{Step, owners, scaled};
 use crate::object::{FilledField, Filler};
 use crate::resource::ServedType;
 
-/// What the API server puts into a Service by the address families of its cluster.
+/// Service fields that the API server sets from the cluster's IP families.
 const ADDRESS_FAMILIES: [&str; 2] = ["ipFamilies", "ipFamilyPolicy"];
 
-/// Finds the fields of the sanitised value that nobody wrote.
+/// Finds the fields of the sanitized value that the cluster filled in.
 pub(super) fn find(
     served: &ServedType,
     metadata: &Map<String, Value>,
@@ -20,7 +20,7 @@ pub(super) fn find(
     let is_managed = managers.is_some_and(|managers| !managers.is_empty());
     let fields: &[&str] = match (&*served.type_id.group, served.kind.as_str()) {
         ("", "Service") => &ADDRESS_FAMILIES,
-        // Admission puts the default class in. People often choose one, so it takes managed fields to tell.
+        // Admission sets the default class, but users often choose one, so only managed fields can distinguish the two.
         ("", "PersistentVolumeClaim") if is_managed => &["storageClassName"],
         _ => &[],
     };

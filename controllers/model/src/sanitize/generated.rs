@@ -1,4 +1,4 @@
-//! Tells generated objects from hand-written ones, for the types that have both.
+//! Distinguishes generated objects from hand-written ones, for types that have both.
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,4 @@
-//! Who set a field, read from `metadata.managedFields`.
+//! Field ownership, read from `metadata.managedFields`.
 
 use serde_json::{Map, Value};
 
@@ -38,8 +38,8 @@ pub(super) fn owners<'a>(metadata: &'a Map<String, Value>, path: &[Step<'_>]) ->
         .collect()
 }
 
-/// Returns the fields that nobody owns but a controller that writes through the `scale` subresource, with its
-/// name. Which field that is, the type decides.
+/// Returns the fields owned only by an autoscaler through the `scale` subresource, with the manager's name. The field
+/// depends on the type.
 pub(super) fn scaled(metadata: &Map<String, Value>) -> Vec<(Vec<String>, &str)> {
     let mut scaled = Vec::new();
     for entry in entries(metadata) {
@@ -64,8 +64,8 @@ pub(super) fn scaled(metadata: &Map<String, Value>) -> Vec<(Vec<String>, &str)> 
     scaled
 }
 
-/// Says whether a manager is a controller that scales. People scale through the same subresource with many
-/// tools, so only what is known to be a controller counts as one.
+/// Returns whether a manager is a controller that scales. People scale through the same subresource with many tools, so
+/// only what is known to be a controller counts as one.
 fn is_autoscaler(manager: &str) -> bool {
     is_control_plane(manager) || manager.starts_with("keda") || manager.contains("autoscaler")
 }

@@ -1,4 +1,4 @@
-//! What every object loses from its metadata, whatever its kind.
+//! Removes server-managed metadata from objects of every kind.
 
 use serde_json::{Map, Value};
 
@@ -18,9 +18,9 @@ pub const SERVER_OWNED_METADATA: &[&str] = &[
     "generateName",
 ];
 
-/// Labels that controllers keep their books in, by prefix.
+/// Prefixes of controller bookkeeping labels.
 const LABEL_PREFIXES: &[&str] = &["kro.run/", "applyset.kubernetes.io/"];
-/// Labels that controllers keep their books in, by key.
+/// Keys of controller bookkeeping labels.
 const LABEL_KEYS: &[&str] = &[
     // Flux's other labels, such as `prune: disabled`, are set by people.
     "kustomize.toolkit.fluxcd.io/name",
@@ -31,8 +31,8 @@ const LABEL_KEYS: &[&str] = &[
     "helm.toolkit.fluxcd.io/namespace",
     "kubernetes.io/metadata.name",
 ];
-/// Annotations that controllers keep their books in, by prefix.
-/// Not `meta.helm.sh/`: without those Helm refuses to upgrade a release that was restored from Git.
+/// Prefixes of controller bookkeeping annotations. `meta.helm.sh/` is kept: without it, Helm refuses to upgrade a
+/// release that was restored from Git.
 const ANNOTATION_PREFIXES: &[&str] = &[
     "kubectl.kubernetes.io/",
     "control-plane.alpha.kubernetes.io/",
@@ -40,8 +40,8 @@ const ANNOTATION_PREFIXES: &[&str] = &[
     "applyset.kubernetes.io/",
     "pv.kubernetes.io/",
 ];
-/// Annotations that controllers keep their books in, by key. What a person sets under Flux's prefix
-/// (`prune`, `ssa`, `reconcile`, `force`, `substitute`) is not among them.
+/// Keys of controller bookkeeping annotations. Flux annotations that users set (`prune`, `ssa`, `reconcile`, `force`,
+/// `substitute`) are kept.
 const ANNOTATION_KEYS: &[&str] = &[
     "kustomize.toolkit.fluxcd.io/name",
     "kustomize.toolkit.fluxcd.io/namespace",
@@ -61,12 +61,12 @@ const ANNOTATION_KEYS: &[&str] = &[
     "volume.beta.kubernetes.io/storage-provisioner",
 ];
 
-/// Says whether a label is a controller's bookkeeping, so it never reaches Git.
+/// Returns whether a label is a controller's bookkeeping, so it never reaches Git.
 pub fn is_bookkeeping_label(key: &str) -> bool {
     LABEL_KEYS.contains(&key) || LABEL_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
 }
 
-/// Says whether an annotation is a controller's bookkeeping, so it never reaches Git.
+/// Returns whether an annotation is a controller's bookkeeping, so it never reaches Git.
 pub fn is_bookkeeping_annotation(key: &str) -> bool {
     ANNOTATION_KEYS.contains(&key)
         || LAST_APPLIED_ANNOTATIONS.contains(&key)
@@ -75,8 +75,8 @@ pub fn is_bookkeeping_annotation(key: &str) -> bool {
             .any(|prefix| key.starts_with(prefix))
 }
 
-/// Takes server-owned fields and bookkeeping out. Finalizers are withheld: a person may set them, so a
-/// document that holds them is still compared.
+/// Removes server-owned fields and bookkeeping. Finalizers are withheld: users may set them, so they are still compared
+/// if a document contains them.
 pub(super) fn clean(value: &mut Map<String, Value>, withheld: &mut Vec<WithheldField>) {
     let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) else {
         return;
@@ -99,8 +99,7 @@ pub(super) fn clean(value: &mut Map<String, Value>, withheld: &mut Vec<WithheldF
     }
 }
 
-/// Takes the creation time out of the metadata of templates, where older clients and servers write that there
-/// is none.
+/// Removes the null `creationTimestamp` that older clients and servers write into templates.
 fn clean_templates(value: &mut Value) {
     match value {
         Value::Object(map) => {
@@ -123,7 +122,7 @@ fn clean_templates(value: &mut Value) {
     }
 }
 
-/// Removes the matching keys, and the map itself once it is empty (PJ-4).
+/// Removes the matching keys, and the map itself once it is empty.
 fn strip(metadata: &mut Map<String, Value>, map: &str, matches: fn(&str) -> bool) {
     let empty = match metadata.get_mut(map) {
         None => false,

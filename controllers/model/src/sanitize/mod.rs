@@ -1,9 +1,8 @@
-//! From what the API server sends to what a person meant (D20, D21).
+//! Converts a live object into its desired state.
 //!
-//! Sanitising takes a closed list of things out and keeps everything else, so a field that nobody thought
-//! of is mirrored rather than lost. Read [`metadata`] for what every object loses, [`allocated`] for what
-//! single kinds lose, [`managers`] for how "nobody set this" is known, and [`intent`] for objects that are
-//! left out whole. What nobody wrote and is mirrored all the same is named by [`filled`].
+//! Sanitizing removes a fixed list of fields and keeps everything else, so unknown fields are mirrored rather than
+//! lost. [`metadata`] handles all kinds and [`allocated`] specific kinds. [`managers`] reads field ownership,
+//! [`intent`] leaves out whole objects, and [`filled`] marks cluster-set fields that are still mirrored.
 
 mod allocated;
 mod filled;
@@ -24,14 +23,13 @@ pub use allocated::is_aggregated_role;
 pub use generated::{has_generated_objects, left_out_by_wildcard};
 pub use metadata::{SERVER_OWNED_METADATA, is_bookkeeping_annotation, is_bookkeeping_label};
 
-/// How deep the fields of an object may be nested. Readers of JSON stop a little deeper, and what they do not read
-/// would be lost.
+/// The maximum nesting depth of an object. JSON parsers stop slightly deeper, which would lose data.
 const MAX_DEPTH: usize = 100;
 
-/// Reads what a person meant out of a live object.
+/// Returns the desired state of a live object.
 ///
 /// # Errors
-/// Returns why the object is not mirrored at all.
+/// Returns the reason if the object is not mirrored.
 pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
     let id = identity(live)?;
     let metadata = live.value.get("metadata").and_then(Value::as_object);
@@ -39,7 +37,7 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
     if let Some(left_out) = intent::left_out(live, &id, metadata) {
         return Err(left_out);
     }
-    // Second, because what is left out anyway keeps its document while it is being deleted (D21).
+    // Second, because what is left out anyway keeps its document while it is being deleted.
     if metadata.contains_key("deletionTimestamp") {
         return Err(LeftOut::Terminating);
     }
@@ -81,8 +79,7 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
     .finish())
 }
 
-/// Copies a live object, without the largest of what is taken out. Items of a list answer come without their type,
-/// which no document may lack.
+/// Copies a live object without the largest removed fields. Adds `apiVersion` and `kind`, which LIST items lack.
 fn mirrored(live: &LiveObject, metadata: &Map<String, Value>) -> Map<String, Value> {
     let copied = |map: &Map<String, Value>, leave: &[&str]| {
         let kept = map.iter().filter(|(key, _)| !leave.contains(&key.as_str()));
@@ -130,7 +127,7 @@ pub fn identity(live: &LiveObject) -> Result<ResourceId, LeftOut> {
     })
 }
 
-/// Reads which applier an object says it belongs to. Done before the evidence is taken out.
+/// Reads the object's applier. Must run before its labels and annotations are stripped.
 fn applier(metadata: &Map<String, Value>) -> Option<ApplierOwner> {
     let read = |map: &str, key: &str| {
         metadata
@@ -147,7 +144,7 @@ fn applier(metadata: &Map<String, Value>) -> Option<ApplierOwner> {
         .map(|tracking_id| ApplierOwner::ArgoCd { tracking_id })
 }
 
-/// Says whether a value holds mappings and lists within each other, more of them than that.
+/// Returns whether the value is nested deeper than the limit.
 fn is_deeper_than(value: &Value, levels: usize) -> bool {
     let Some(left) = levels.checked_sub(1) else {
         return matches!(value, Value::Object(_) | Value::Array(_));

@@ -1,4 +1,4 @@
-//! The page about flags.
+//! Generates the flag reference.
 
 use clap::Arg;
 
@@ -10,16 +10,16 @@ const HEAD: &str = "# Flags
 
 Printed by `gitops-reverser docs flags`; change the flag's own description instead of this page.
 
-The flags follow the customs of Go programs: `-flag` and `--flag` are the same, a boolean is true without a
+The flags follow Go conventions: `-flag` and `--flag` are the same, a boolean is true without a
 value and takes one only as `--flag=false`, the last of several wins, and durations are written like `90s`
 or `1h30m`. Every problem of a command line is reported in one run, each on its own line, and nothing is
 started (exit code 2).
 
-A listening address is `:PORT` (every interface), `HOST:PORT`, or `0` or nothing for \"off\". Port 0 takes a
-free one. The addresses that were taken are logged.
+A listening address is `:PORT` (every interface), `HOST:PORT`, or `0` or nothing for \"off\". Port 0 picks a
+free one. The bound addresses are logged.
 
-A flag that is *not built yet* is read and validated, and says so in the log when it is set to more than its
-default. What happens instead stands at the end of this page.
+A flag that is *not built yet* is read and validated, and logs that it has no effect when it is changed from its
+default. What happens instead is listed at the end of this page.
 ";
 
 /// Prints every flag by subject, the environment, and what is not built.

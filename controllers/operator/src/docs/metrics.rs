@@ -1,4 +1,4 @@
-//! The page about metrics.
+//! Generates the metrics reference.
 
 use board::metrics::{MAX_SERIES, OVERFLOW_LABEL, RegisterError};
 
@@ -14,12 +14,12 @@ pub fn metrics() -> Result<String, RegisterError> {
     let mut page = format!(
         "# Metrics
 
-Printed by `gitops-reverser docs metrics` from the families that the program registers.
+Printed by `gitops-reverser docs metrics` from the families that the binary registers.
 
 `/metrics` is served on `--metrics-bind-address` in the Prometheus text format, and `/build-info` beside it.
 A family holds at most {MAX_SERIES} series; everything beyond is counted in one series with the label
 `{OVERFLOW_LABEL}=\"true\"`, so a wrong label cannot exhaust the memory. Names of mirrored objects are never
-labels. Gauges about a loop are read at the moment of the scrape, and a time that something has lasted is
+labels. Gauges of actor state are read at scrape time. To get a duration, use
 `time()` minus a timestamp.
 
 | Family | Type | Labels | Meaning | When to act |

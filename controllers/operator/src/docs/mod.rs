@@ -1,4 +1,4 @@
-//! Pages of the reference that are printed from the program, so that they cannot say anything else.
+//! Reference pages generated from the binary, so that they cannot drift from it.
 
 mod flags;
 mod metrics;

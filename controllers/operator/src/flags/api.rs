@@ -8,7 +8,7 @@ use super::value::{
     Listen, ServiceReference, listen, name_or_empty, positive_duration, service_reference,
 };
 
-/// Where the extension API is served and how the cluster learns of it.
+/// Serving and registration of the extension API.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Extension API")]
 pub struct ApiFlags {
@@ -16,8 +16,7 @@ pub struct ApiFlags {
     #[arg(long, value_name = "ADDRESS", default_value = ":10250", value_parser = listen)]
     pub api_bind_address: Listen,
 
-    /// Who makes the serving certificate: the operator itself, or the owner of a Secret (not built yet and
-    /// refused).
+    /// Issuer of the serving certificate: the operator, or a Secret (not built yet and refused).
     #[arg(long, value_name = "MODE", default_value = "self")]
     pub api_tls_mode: TlsMode,
 
@@ -34,28 +33,28 @@ pub struct ApiFlags {
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = positive_duration)]
     pub api_unavailable_timeout: Duration,
 
-    /// ClusterRole that owns the registration, so that it goes with the release in any case.
+    /// ClusterRole that owns the APIService, so that it is always deleted with the release.
     #[arg(long, value_name = "NAME", default_value = "", value_parser = name_or_empty)]
     pub api_owner: String,
 }
 
-/// Who makes the serving certificate of the extension API.
+/// The issuer of the extension API's serving certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum TlsMode {
     /// The operator, which also rotates it.
     #[value(name = "self")]
     OperatorMade,
-    /// Somebody else, in a Secret.
+    /// An external issuer, through a Secret.
     Secret,
 }
 
-/// Who registers the `APIService`.
+/// The component that registers the `APIService`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Registration {
     /// The operator, when it is ready and until it stops.
     #[value(name = "self")]
     Operator,
-    /// The chart; the operator only keeps its `caBundle` right.
+    /// The chart; the operator only updates its `caBundle`.
     Chart,
     /// Nobody.
     None,

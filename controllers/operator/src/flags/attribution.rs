@@ -1,4 +1,4 @@
-//! Flags about naming the person behind a change.
+//! Flags for author attribution.
 
 use std::time::Duration;
 
@@ -8,39 +8,40 @@ use clap::{Args, ValueEnum};
 use super::value::{duration, go_bool, positive_count, positive_duration, trimmed};
 use super::{BOOL, Flags};
 
-/// Whether authors are looked up in audit events, and how long a change waits for its own.
+/// Author attribution from audit events.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Attribution")]
 pub struct AttributionFlags {
-    /// Name the author of a commit from audit events; off unless this flag, an audit certificate or `--audit-insecure` is given.
+    /// Set commit authors from audit events; off unless this flag, an audit certificate or `--audit-insecure` is given.
     #[arg(long, value_name = BOOL, default_value = "true", value_parser = go_bool, action = Set)]
     pub author_attribution: bool,
 
-    /// What carries audit facts to the watches; memory loses them at a restart, serves one replica, and is the default without `--redis-addr`.
+    /// Transport for audit facts; memory loses them on restart, supports one replica, and is the default without
+    /// `--redis-addr`.
     #[arg(long, value_name = "TRANSPORT", default_value = "redis")]
     pub author_attribution_transport: Transport,
 
-    /// How long a fact waits for the change that it explains.
+    /// How long an audit fact is kept for matching with a change.
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = positive_duration)]
     pub author_attribution_ttl: Duration,
 
-    /// How long a change waits for its fact before it goes on without a name.
+    /// How long a change waits for its audit fact before it is committed with an unresolved author.
     #[arg(long, value_name = "DURATION", default_value = "3s", value_parser = duration)]
     pub author_attribution_grace: Duration,
 
-    /// Most facts that are held for one type; the oldest go first.
+    /// Maximum number of facts kept per type; the oldest are evicted first.
     #[arg(long, value_name = "COUNT", default_value = "4096", value_parser = positive_count)]
     pub author_attribution_max_facts_per_type: u32,
 
-    /// Most facts that are held in all.
+    /// Maximum number of facts kept in total.
     #[arg(long, value_name = "COUNT", default_value = "65536", value_parser = positive_count)]
     pub author_attribution_max_facts: u32,
 
-    /// How long after a delete of a whole collection a removal in it is credited to that delete.
+    /// How long after a deletecollection request a deletion is attributed to it.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = positive_duration)]
     pub author_attribution_collection_window: Duration,
 
-    /// Most object uids that the fact of a collection's delete carries.
+    /// Maximum number of object UIDs in the fact of a deletecollection request.
     #[arg(long, value_name = "COUNT", default_value = "10000", value_parser = positive_count)]
     pub author_attribution_collection_uid_cap: u32,
 
@@ -49,7 +50,7 @@ pub struct AttributionFlags {
     pub author_attribution_audit_route_annotation_key: String,
 }
 
-/// What carries audit facts from the listener to the watches.
+/// The transport for audit facts from the listener to the watches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Transport {
     /// Redis streams.

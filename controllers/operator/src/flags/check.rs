@@ -1,4 +1,4 @@
-//! Rules that join several flags, or a flag and the environment.
+//! Validation across several flags, or a flag and the environment.
 
 use model::Namespace;
 
@@ -11,7 +11,7 @@ use crate::flags::api::TlsMode;
 /// The flags that a rule reads, and what is wrong with them together.
 pub(super) type JointProblem = (&'static [&'static str], ValidationError);
 
-/// Returns every rule that is broken. `given` says whether a flag stands on the command line.
+/// Returns every rule that is broken. `given` says whether a flag is on the command line.
 pub(super) fn problems(
     flags: &Flags,
     environment: &Environment,
@@ -133,7 +133,7 @@ fn route_binding_needs_tls(flags: &Flags) -> Option<JointProblem> {
     problem(
         &["--audit-bind-routes", "--audit-insecure"],
         "true".to_owned(),
-        "false with --audit-insecure, because senders then show no certificate",
+        "false with --audit-insecure, because clients then present no certificate",
     )
 }
 
@@ -153,12 +153,12 @@ fn audit_needs_a_certificate(flags: &Flags, given: &dyn Fn(&str) -> bool) -> Opt
             "--audit-bind-address",
         ],
         String::new(),
-        "the folder of the listener's certificate while attribution is on (or set --audit-insecure)",
+        "the directory of the listener's certificate while attribution is on (or set --audit-insecure)",
     )
 }
 
-/// Metrics over HTTPS ask every reader for a token. Until that exists, only the open form is served, and
-/// only to who says that it may be open.
+/// Metrics over HTTPS need token checks, which are not implemented. Until then, only plain HTTP is served, and only
+/// with an explicit opt-in.
 fn metrics_need_a_guard(flags: &Flags) -> Option<JointProblem> {
     let Listen::At(address) = &flags.servers.metrics_bind_address else {
         return None;

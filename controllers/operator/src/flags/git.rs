@@ -1,4 +1,4 @@
-//! Flags about the Git side.
+//! Flags for Git access.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,11 +9,11 @@ use clap::Args;
 use super::BOOL;
 use super::value::{ByteSize, byte_size, duration, go_bool, name_or_empty, positive_duration};
 
-/// Where local stores live, how long a host may take, and which shortcuts are allowed.
+/// Local storage, timeouts and insecure options for Git.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Git")]
 pub struct GitFlags {
-    /// Folder of the local object stores and of the journals of accepted changes.
+    /// Directory for the local Git object stores and the journals of accepted changes.
     #[arg(
         long,
         value_name = "FOLDER",
@@ -25,7 +25,7 @@ pub struct GitFlags {
     #[arg(long, value_name = "QUANTITY", default_value = "8Mi", value_parser = byte_size)]
     pub branch_buffer_max_size: ByteSize,
 
-    /// Age after which an idle branch is looked at again; 0 never looks.
+    /// Interval at which an idle branch is polled; 0 disables polling.
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub git_refresh_interval: Duration,
 
@@ -33,27 +33,27 @@ pub struct GitFlags {
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     pub git_push_interval: Duration,
 
-    /// Longest time for one call to a Git host.
+    /// Timeout for one call to a Git host.
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = positive_duration)]
     pub git_call_timeout: Duration,
 
-    /// Time after which a push cycle begins no further attempt; also the budget for shutting down.
+    /// Time after which a push cycle stops retrying; also the time limit for draining at shutdown.
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = positive_duration)]
     pub git_cycle_timeout: Duration,
 
-    /// Send credentials to `http://` repositories too, where anybody on the way can read them.
+    /// Allow sending credentials unencrypted to `http://` repositories.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub insecure_allow_git_http: bool,
 
-    /// ConfigMap in the operator's namespace with SSH host keys for providers that bring none.
+    /// ConfigMap in the operator's namespace with SSH host keys for GitProviders that specify none.
     #[arg(long, value_name = "NAME", default_value = "", value_parser = name_or_empty)]
     pub default_known_hosts_configmap: String,
 
-    /// Connect to SSH hosts unchecked when no host key is given anywhere.
+    /// Connect to SSH hosts without verification when no host key is configured.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub insecure_allow_missing_known_hosts: bool,
 
-    /// Debugging: append what every branch was told, and when, to this file, without sensitive content.
+    /// Debugging: append every input of each branch writer, with its time and without sensitive content, to this file.
     #[arg(long, value_name = "FILE")]
     pub record_steps: Option<PathBuf>,
 }

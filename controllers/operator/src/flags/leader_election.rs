@@ -9,7 +9,7 @@ use model::ObjectName;
 use super::BOOL;
 use super::value::{Disallowed, duration, go_bool};
 
-/// Whether and through which Lease one process is chosen to do the work.
+/// Leader election with a Lease.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Leader election")]
 pub struct LeaderElectionFlags {

@@ -1,4 +1,4 @@
-//! Flags about logging, named as in other operators so that one habit serves all.
+//! Logging flags, named as in controller-runtime operators.
 
 use clap::ArgAction::Set;
 use clap::{Args, ValueEnum};
@@ -6,43 +6,43 @@ use clap::{Args, ValueEnum};
 use super::BOOL;
 use super::value::{Disallowed, go_bool};
 
-/// What is logged, and in which form.
+/// Log level and format.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Logging")]
 pub struct LoggingFlags {
-    /// Least important line that is logged; a number above zero is debug and more.
+    /// Minimum log level; a positive number selects debug or more verbose.
     #[arg(long, value_name = "LEVEL", default_value = "info", value_parser = log_level)]
     pub zap_log_level: LogLevel,
 
-    /// For development: console lines unless a form is given, and debug in the place of info.
+    /// Development mode: console format unless an encoder is set, and debug instead of info.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub zap_devel: bool,
 
-    /// Form of a line; json unless in development.
+    /// Log format; json by default, console in development mode.
     #[arg(long, value_name = "FORM")]
     pub zap_encoder: Option<Encoder>,
 
-    /// Accepted for compatibility: a line carries the chain of causes, never a stack trace.
+    /// Accepted for compatibility: logs contain the error chain, never a stack trace.
     #[arg(long, value_name = "LEVEL", default_value = "error")]
     pub zap_stacktrace_level: StackLevel,
 
-    /// Form of the time in a line.
+    /// Timestamp format in logs.
     #[arg(long, value_name = "FORM", default_value = "rfc3339nano")]
     pub zap_time_encoding: TimeEncoding,
 }
 
-/// The least important line that is logged.
+/// The minimum log level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogLevel {
-    /// Everything, with the steps of protocols.
+    /// Everything, including protocol steps.
     Trace,
-    /// With details for people who look for a fault.
+    /// Details for troubleshooting.
     Debug,
-    /// What an administrator wants to know.
+    /// Normal operation.
     Info,
-    /// Only what went wrong.
+    /// Errors only.
     Error,
-    /// Nothing but a crash, so in practice nothing.
+    /// Crashes only, so in practice nothing.
     Panic,
 }
 
@@ -65,16 +65,16 @@ fn log_level(text: &str) -> Result<LogLevel, Disallowed> {
 pub enum Encoder {
     /// One JSON object a line.
     Json,
-    /// Text for people.
+    /// Human-readable text.
     Console,
 }
 
 /// The level from which other operators add stack traces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum StackLevel {
-    /// From information on.
+    /// Info and above.
     Info,
-    /// From errors on.
+    /// Error and above.
     Error,
     /// Only when it crashes.
     Panic,

@@ -1,9 +1,8 @@
-//! The command line: one struct of flags for each subject.
+//! The command line: one struct of flags per topic.
 //!
-//! The structs say name, form, default and meaning of each flag; [`value`] reads single values, [`mod@parse`]
-//! collects every problem instead of stopping at the first, [`check`] holds the rules that join several
-//! flags, and [`not_built`] says which flags ask for something that does not exist yet. Nothing here starts
-//! anything or reads a file: [`crate::settings`] turns the result into what each part needs.
+//! [`value`] parses single values, [`mod@parse`] collects all errors instead of stopping at the first, [`check`]
+//! validates combinations of flags, and [`not_built`] lists flags of unimplemented features. This module does no I/O;
+//! [`crate::settings`] converts the result for each component.
 
 pub mod api;
 pub mod attribution;
@@ -27,19 +26,18 @@ use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 pub use not_built::NotBuilt;
 pub use parse::{Parsed, parse};
 
-/// What `--help` says about the way the program ends.
+/// The exit codes, as listed by `--help`.
 const EXIT_CODES: &str = "Exit codes:
   0  stopped after SIGTERM or SIGINT, or printed what was asked for
   1  failed while running
   2  the command line or the environment is wrong; nothing was started";
 
-/// The name that stands for a value of `true` or `false` in the help, and marks flags that are also
-/// understood without a value.
+/// The value name of boolean flags in the help. It also marks flags that may be given without a value.
 const BOOL: &str = "BOOL";
 
 /// Mirrors Kubernetes objects into Git, as edits of the files that are already there.
 ///
-/// Without a subcommand the operator runs until it is told to stop.
+/// Without a subcommand, runs the operator until it receives a signal.
 #[derive(Debug, Clone, Parser)]
 #[command(
     name = "gitops-reverser",
@@ -48,7 +46,7 @@ const BOOL: &str = "BOOL";
     args_override_self = true
 )]
 pub struct CommandLine {
-    /// What to do instead of running.
+    /// The subcommand to run instead of the operator.
     #[command(subcommand)]
     pub command: Option<Command>,
     /// The flags of the operator.
@@ -56,17 +54,17 @@ pub struct CommandLine {
     pub flags: Flags,
 }
 
-/// What the program can do instead of running.
+/// The subcommands.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
-    /// Judge a folder on disk: can it be mirrored into, and what would have to change.
+    /// Check whether a local directory can be mirrored into, and report what would have to change.
     Analyze(offline::Analyze),
-    /// Show what mirroring given objects would change in a folder on disk.
+    /// Show what mirroring the given objects would change in a local directory.
     Plan(Box<offline::Plan>),
     /// Print a page of the reference.
     #[command(hide = true)]
     Docs {
-        /// Which page.
+        /// The page to print.
         page: Page,
     },
 }
@@ -98,7 +96,7 @@ pub struct Flags {
     /// Leader election.
     #[command(flatten)]
     pub leader_election: leader_election::LeaderElectionFlags,
-    /// Saves.
+    /// CommitRequests.
     #[command(flatten)]
     pub saves: saves::SaveFlags,
     /// Attribution.
@@ -133,14 +131,14 @@ pub fn command() -> clap::Command {
     })
 }
 
-/// One thing that is wrong with the command line or the environment.
+/// An error in the command line or the environment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ValidationError {
     /// The flag with its dashes, or the name of the variable.
     pub field: String,
     /// The value, where there is one and it may be shown.
     pub value: Option<String>,
-    /// What would be legal.
+    /// A description of the valid values.
     pub allowed: String,
 }
 
@@ -154,7 +152,7 @@ impl fmt::Display for ValidationError {
             ),
             None => write!(
                 f,
-                "{}: not allowed as given; allowed: {}",
+                "{}: not accepted; expected {}",
                 self.field, self.allowed
             ),
         }

@@ -1,20 +1,19 @@
-//! Flags that ask for something that does not exist yet.
+//! Flags of features that are not implemented yet.
 //!
-//! The whole command line is declared from the first day, so that an installation can be written once. A
-//! flag in this table is read and validated, and says that it has no effect when somebody sets it to more
-//! than its default. A row goes when its feature comes.
+//! They are declared so that an installation need not change later. Each is parsed and validated, and logs that it has
+//! no effect when changed from its default. Remove a row when its feature is implemented.
 
 use std::fmt;
 
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
-/// One thing that was asked for and does not happen.
+/// A flag that has no effect yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NotBuilt {
     /// The flag with its dashes.
     pub flag: &'static str,
-    /// What happens instead.
+    /// The behaviour without the feature.
     pub instead: &'static str,
 }
 
@@ -25,7 +24,7 @@ impl fmt::Display for NotBuilt {
 }
 
 const METRICS_TLS: &str = "metrics are served without TLS";
-const STACKS: &str = "a log line carries the chain of causes instead of a stack trace";
+const STACKS: &str = "log lines contain the error chain instead of a stack trace";
 
 /// Each flag, and what happens instead.
 const TABLE: [NotBuilt; 6] = {
@@ -38,7 +37,7 @@ const TABLE: [NotBuilt; 6] = {
         row("--metrics-cert-key", METRICS_TLS),
         row(
             "--enable-http2",
-            "the listeners that it concerns speak HTTP/1.1 only",
+            "the affected listeners serve HTTP/1.1 only",
         ),
         row(
             "--replica-count",
@@ -48,7 +47,7 @@ const TABLE: [NotBuilt; 6] = {
     ]
 };
 
-/// Returns what was asked for beyond the defaults.
+/// Returns the unimplemented flags that differ from their defaults.
 pub(super) fn asked_for(matches: &ArgMatches) -> Vec<NotBuilt> {
     TABLE
         .iter()

@@ -1,7 +1,6 @@
-//! Reads the command line and collects every problem in it.
+//! Parses the command line and collects all errors.
 //!
-//! clap stops at the first problem. Here the offending words are taken out and the rest is read again, so
-//! that a person who made three mistakes is told three times in one run.
+//! clap stops at the first error, so the offending arguments are removed and the rest is parsed again.
 
 use std::collections::BTreeSet;
 
@@ -13,14 +12,14 @@ use super::value::byte_size;
 use super::{CommandLine, NotBuilt, ValidationError, attribution, check, command, not_built};
 use crate::environment::Environment;
 
-/// What the command line asks for.
+/// The result of parsing the command line.
 #[derive(Debug, Clone)]
 pub enum Parsed {
-    /// Run, or do what the subcommand says. What is asked for but not built stands beside it.
+    /// Run the operator or a subcommand. Includes the flags that were set but are not implemented.
     Act(Box<CommandLine>, Vec<NotBuilt>),
     /// Print this text, which is the help or the version, and stop.
     Print(String),
-    /// Say all of this and stop.
+    /// Report these errors and exit.
     Refuse(Vec<ValidationError>),
 }
 
@@ -61,7 +60,7 @@ pub fn parse(words: impl IntoIterator<Item = String>, environment: &Environment)
     if !given("branch_buffer_max_size") {
         problems.extend(take_buffer_size(&mut line, environment));
     }
-    // A rule over several flags says nothing true when one of them could not be read.
+    // Skip a cross-flag rule if one of its flags failed to parse.
     let unread: BTreeSet<String> = problems
         .iter()
         .map(|problem| problem.field.clone())
@@ -112,7 +111,7 @@ fn take_buffer_size(line: &mut CommandLine, environment: &Environment) -> Option
     }
 }
 
-/// Says in our words what clap found.
+/// Converts a clap error into a validation error.
 fn problem_of(error: &clap::Error) -> ValidationError {
     let text = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.clone()),
@@ -131,8 +130,8 @@ fn problem_of(error: &clap::Error) -> ValidationError {
             field,
             value: None,
             allowed: suggestion.map_or_else(
-                || "one of the names that --help lists".to_owned(),
-                |name| format!("one of the names that --help lists, such as {name}"),
+                || "a name listed by --help".to_owned(),
+                |name| format!("a name listed by --help, such as {name}"),
             ),
         },
         ErrorKind::ValueValidation => ValidationError {
@@ -161,7 +160,7 @@ fn flag_name(argument: &str) -> &str {
     argument.split([' ', '=', '[']).next().unwrap_or(argument)
 }
 
-/// Takes the words of the problem out. Returns `false` when they are not found.
+/// Removes the arguments that caused the error. Returns `false` if they are not found.
 fn remove(words: &mut Vec<String>, problem: &ValidationError) -> bool {
     let name = problem.field.as_str();
     let names_it = |word: &String| {
@@ -184,8 +183,8 @@ fn remove(words: &mut Vec<String>, problem: &ValidationError) -> bool {
         return false;
     };
     let word = words.remove(index);
-    // The value of a flag may be the next word. It goes too, also because it might be a secret that must
-    // not be reported as a word that nobody understands.
+    // The flag's value may be the next argument. Remove it too: it might be a secret, and must not be reported as an
+    // unknown argument.
     let value_follows = word.starts_with('-') && !word.contains('=');
     if value_follows && words.get(index).is_some_and(|next| !next.starts_with('-')) {
         words.remove(index);

@@ -8,7 +8,7 @@ use clap::Args;
 use super::BOOL;
 use super::value::{database_number, go_bool, redis_address, redis_key_prefix, trimmed};
 
-/// Where Redis is and how keys are named in it.
+/// The Redis connection and key prefix.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Redis")]
 pub struct RedisFlags {
@@ -24,7 +24,7 @@ pub struct RedisFlags {
     #[arg(long, value_name = "NUMBER", default_value = "0", value_parser = database_number)]
     pub redis_db: u16,
 
-    /// First part of every key, so that several operators can share one Redis.
+    /// Key prefix, so that several operators can share one Redis.
     #[arg(long, value_name = "PREFIX", default_value = "gitops-reverser", value_parser = redis_key_prefix)]
     pub redis_key_prefix: String,
 
@@ -32,7 +32,7 @@ pub struct RedisFlags {
     #[arg(long, value_name = "FILE")]
     pub redis_ca_file: Option<PathBuf>,
 
-    /// Speak to Redis without TLS.
+    /// Connect to Redis without TLS.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub redis_insecure: bool,
 }

@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::value::duration;
 
-/// How long finished requests stay.
+/// Retention of finished CommitRequests.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Saves")]
 pub struct SaveFlags {

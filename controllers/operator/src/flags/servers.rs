@@ -8,7 +8,7 @@ use clap::Args;
 use super::BOOL;
 use super::value::{Listen, go_bool, listen, positive_count};
 
-/// Where probes and metrics are served.
+/// The probe and metrics servers.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Servers")]
 pub struct ServerFlags {
@@ -20,27 +20,27 @@ pub struct ServerFlags {
     #[arg(long, value_name = "ADDRESS", default_value = "0", value_parser = listen)]
     pub metrics_bind_address: Listen,
 
-    /// Serve metrics as plain HTTP to everybody who reaches the port.
+    /// Serve metrics over plain HTTP without authentication.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub metrics_insecure: bool,
 
-    /// Folder of the certificate for metrics.
+    /// Directory of the metrics server's certificate.
     #[arg(long, value_name = "FOLDER")]
     pub metrics_cert_path: Option<PathBuf>,
 
-    /// File name of the certificate in that folder.
+    /// File name of the certificate in that directory.
     #[arg(long, value_name = "FILE", default_value = "tls.crt")]
     pub metrics_cert_name: String,
 
-    /// File name of the key in that folder.
+    /// File name of the key in that directory.
     #[arg(long, value_name = "FILE", default_value = "tls.key")]
     pub metrics_cert_key: String,
 
-    /// Speak HTTP/2 on TLS listeners other than the extension API, which always does.
+    /// Enable HTTP/2 on TLS listeners other than the extension API, which always supports it.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub enable_http2: bool,
 
-    /// How many replicas the installation runs; serves only to refuse settings that need one.
+    /// Number of replicas; only used to reject settings that require a single replica.
     #[arg(long, value_name = "COUNT", default_value = "1", value_parser = positive_count)]
     pub replica_count: u32,
 }

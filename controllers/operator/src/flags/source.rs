@@ -1,4 +1,4 @@
-//! Flags about the clusters that are mirrored from.
+//! Flags for source clusters.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use model::Sensitivity;
 use super::BOOL;
 use super::value::{KubeProviderList, go_bool, kube_provider_list, sensitive_types};
 
-/// Which connections may be used, and which types are secret.
+/// Allowed cluster connections and sensitive types.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Source clusters")]
 pub struct SourceFlags {
@@ -21,7 +21,7 @@ pub struct SourceFlags {
     #[arg(long, value_name = "NAMESPACE/NAME,...", default_value = "", value_parser = kube_provider_list)]
     pub in_cluster_kube_providers: KubeProviderList,
 
-    /// Types beside core Secrets that reach Git only encrypted, in every served version.
+    /// Types, in addition to core Secrets, that reach Git only encrypted, in every served version.
     #[arg(long, value_name = "[GROUP/]RESOURCE,...", default_value = "", value_parser = sensitive_types)]
     pub additional_sensitive_resources: Sensitivity,
 

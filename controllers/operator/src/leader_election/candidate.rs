@@ -1,4 +1,4 @@
-//! What a process does about the Lease that it has just read. Pure.
+//! Pure decision logic for leader election: the next action, given the Lease.
 
 use std::time::{Duration, Instant};
 
@@ -68,7 +68,7 @@ impl Candidate {
         }
     }
 
-    /// Starts the rival's time anew whenever the Lease has changed.
+    /// Starts the rival's time again whenever the Lease has changed.
     fn wait_for_rival(
         &mut self,
         version: Option<String>,

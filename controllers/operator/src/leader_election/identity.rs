@@ -1,8 +1,8 @@
-//! The name under which this process holds the Lease.
+//! The holder identity of this process.
 //!
-//! Two running processes must never share an identity, so it ends in a random number. It is kept in a locked file in the
-//! data directory: a restarted container that gets the lock knows that its predecessor is dead, and takes the Lease back
-//! without waiting for it to expire.
+//! Two running processes must never share an identity, so it ends in a random number. It is kept in a locked file in
+//! the data directory: a restarted container that gets the lock knows that its predecessor is dead, and takes the Lease
+//! back without waiting for it to expire.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _};

@@ -148,7 +148,7 @@ impl Elector {
             let error = match tokio::time::timeout(duration * 2 / 3, self.attempt()).await {
                 Ok(Ok(Action::Claim | Action::Wait)) => None,
                 Ok(Ok(Action::Resign)) => bail!(
-                    "another process has taken over Lease {}; this one pushes nothing more",
+                    "another process has taken over Lease {}; this process has stopped pushing",
                     self.name
                 ),
                 Ok(Err(kube::Error::Api(status)))
@@ -163,7 +163,7 @@ impl Elector {
                         status.message
                     );
                 }
-                // Somebody else wrote first; the next attempt reads who.
+                // Another process wrote first; the next attempt reads the new holder.
                 Ok(Err(kube::Error::Api(status))) if status.code == 409 => None,
                 Ok(Err(error)) => Some(error.to_string()),
                 Err(_) => Some("the API server does not answer".to_owned()),

@@ -1,7 +1,7 @@
-//! Where log lines go and what they look like.
+//! Logging setup.
 //!
-//! Lines go to standard error, one event each. Nothing is filtered out of a value here: what must not be
-//! logged is held in [`model::Secret`], which prints no content.
+//! Logs go to standard error, one event per line. Nothing is redacted here: sensitive values are wrapped in
+//! [`model::Secret`], which prints no content.
 
 mod time;
 
@@ -12,7 +12,7 @@ use tracing_subscriber::filter::Directive;
 use crate::flags::logging::{Encoder, LogLevel, LoggingFlags};
 use time::Clock;
 
-/// Libraries whose own steps are worth reading only while looking for a fault in them.
+/// Libraries whose logs are only useful when debugging them.
 const QUIET: [&str; 6] = [
     "hyper",
     "hyper_util",
@@ -42,10 +42,10 @@ pub fn install(flags: &LoggingFlags) -> anyhow::Result<()> {
             .try_init(),
         Encoder::Console => builder.try_init(),
     };
-    installed.map_err(|error| anyhow::anyhow!(error).context("the log cannot be installed"))
+    installed.map_err(|error| anyhow::anyhow!(error).context("cannot initialize logging"))
 }
 
-/// Development changes the defaults, and a default that was written out counts as one.
+/// Development mode changes the default level, even if the default was passed explicitly.
 fn level(flags: &LoggingFlags) -> LevelFilter {
     match flags.zap_log_level {
         LogLevel::Trace => LevelFilter::TRACE,

@@ -1,4 +1,4 @@
-//! The forms of the time in a log line.
+//! Timestamp formats for logs.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What `/healthz`, `/livez` and `/readyz` answer, on whichever port they are asked.
+//! Handlers for `/healthz`, `/livez` and `/readyz`, on any port.
 
 use bytes::Bytes;
 use http::{Response, StatusCode, header};

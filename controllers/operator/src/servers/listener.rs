@@ -1,4 +1,4 @@
-//! Binds an address and serves a function of the request on it.
+//! A minimal HTTP server: binds an address and serves a handler function.
 
 use std::convert::Infallible;
 use std::io;
@@ -23,13 +23,13 @@ use crate::flags::value::{Listen, ListenAddress};
 /// Most connections at a time. Probes and scrapes need a handful; more wait in the kernel's queue.
 const MAX_CONNECTIONS: usize = 64;
 
-/// Longest time to send the head of a request, so that a silent client gives its place back.
+/// Timeout for reading request headers, so that an idle client frees its connection slot.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest time that open connections get to finish when the server stops.
+/// Maximum time that open connections get to finish when the server stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Pause after the system could not hand out a connection, for instance for want of file descriptors.
+/// Delay after a failed `accept`, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Answers a path and a query, or `None` for "not found".
@@ -65,10 +65,10 @@ impl Bound {
     }
 }
 
-/// Takes the address and logs it, because the system may have chosen the port. Off gives `None`.
+/// Binds the address and logs it, because the OS may have chosen the port. Returns `None` if the server is off.
 ///
 /// # Errors
-/// Returns the address and the system's reason when it cannot be taken.
+/// Returns the address and the OS error if binding fails.
 pub async fn bind(server: &'static str, listen: &Listen) -> Result<Option<Bound>, BindError> {
     let Listen::At(address) = listen else {
         return Ok(None);
@@ -102,7 +102,7 @@ async fn take(address: &ListenAddress) -> io::Result<TcpListener> {
     }
 }
 
-/// Serves until it is told to stop, then lets open connections finish.
+/// Serves until cancelled, then lets open connections finish.
 pub async fn serve(bound: Bound, answer: Answer, shutdown: CancellationToken) {
     let mut connections = JoinSet::new();
     loop {
@@ -115,7 +115,7 @@ pub async fn serve(bound: Bound, answer: Answer, shutdown: CancellationToken) {
                     connections.spawn(converse(stream, Arc::clone(&answer), shutdown.clone()));
                 }
                 Err(error) => {
-                    tracing::warn!(server = bound.server, %error, "a connection was not accepted");
+                    tracing::warn!(server = bound.server, %error, "cannot accept a connection");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             },
@@ -130,7 +130,7 @@ pub async fn serve(bound: Bound, answer: Answer, shutdown: CancellationToken) {
 
 fn report(server: &'static str, ended: Result<(), tokio::task::JoinError>) {
     if let Err(error) = ended {
-        tracing::error!(server, %error, "a connection ended by a fault of ours");
+        tracing::error!(server, %error, "a connection ended with an internal error");
     }
 }
 
@@ -152,7 +152,7 @@ async fn converse(stream: TcpStream, answer: Answer, shutdown: CancellationToken
         }
     };
     if let Err(error) = ended {
-        tracing::debug!(%error, "a client left in the middle of a request");
+        tracing::debug!(%error, "a client disconnected during a request");
     }
 }
 
@@ -160,7 +160,7 @@ fn respond(request: &http::Request<Incoming>, answer: &Answer) -> Response<Full<
     if request.method() != Method::GET && request.method() != Method::HEAD {
         return plain(
             StatusCode::METHOD_NOT_ALLOWED,
-            "only GET and HEAD are answered here\n",
+            "only GET and HEAD are allowed\n",
         );
     }
     answer(request.uri().path(), request.uri().query())

@@ -1,8 +1,7 @@
-//! The two servers beside the extension API: probes and metrics.
+//! The probe and metrics servers.
 //!
-//! Both answer from values at hand and wait for nothing. [`listener`] binds an address and serves a
-//! function on it; [`readiness`] and [`health`] say whether this process can be sent requests; [`scrape`]
-//! prints the metrics.
+//! Both respond from memory and never wait. [`listener`] serves HTTP, [`readiness`] and [`health`] implement the
+//! probes, and [`scrape`] encodes the metrics.
 
 pub mod health;
 pub mod listener;

@@ -1,21 +1,21 @@
-//! Whether this process can be sent requests.
+//! Readiness checks.
 //!
-//! Readiness is about the extension API and nothing else: an API service without a ready endpoint holds up
-//! the deletion of every namespace of the cluster, so a Git host or a Redis that is away must not count.
+//! Readiness covers only the extension API. An APIService without a ready endpoint blocks namespace deletion in the
+//! whole cluster, so an unreachable Git host or Redis must not affect it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// One thing that must be so before requests are sent here.
+/// A readiness check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Check {
     /// The serving certificate is loaded.
     TlsLoaded,
-    /// Which callers the API server vouches for was read once.
+    /// The front-proxy authentication configuration has been loaded once.
     AuthConfigLoadedOnce,
     /// Discovery is served.
     Discovery,
-    /// The process was not told to stop.
+    /// Shutdown has not begun.
     NotShuttingDown,
 }
 
@@ -80,17 +80,17 @@ impl Readiness {
         self.met[check.index()].store(true, Ordering::Release);
     }
 
-    /// Records that the process was told to stop.
+    /// Records that shutdown has begun.
     pub fn shut_down(&self) {
         self.met[Check::NotShuttingDown.index()].store(false, Ordering::Release);
     }
 
-    /// Says whether a check is met.
+    /// Returns whether a check is met.
     pub fn is_met(&self, check: Check) -> bool {
         self.met[check.index()].load(Ordering::Acquire)
     }
 
-    /// Says whether every check is met.
+    /// Returns whether every check is met.
     pub fn is_ready(&self) -> bool {
         Check::ALL.into_iter().all(|check| self.is_met(check))
     }

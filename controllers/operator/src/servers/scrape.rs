@@ -1,4 +1,4 @@
-//! What the metrics server answers.
+//! Handlers of the metrics server.
 
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
@@ -28,11 +28,11 @@ fn metrics(registry: &Registry) -> Response<Full<Bytes>> {
             text,
         ),
         Err(error) => {
-            tracing::error!(%error, "metrics cannot be printed");
+            tracing::error!(%error, "cannot encode metrics");
             respond(
                 StatusCode::INTERNAL_SERVER_ERROR,
                 "text/plain",
-                "metrics cannot be printed\n",
+                "cannot encode metrics\n",
             )
         }
     }

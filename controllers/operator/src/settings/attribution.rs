@@ -10,14 +10,14 @@ use crate::flags::Flags;
 use crate::flags::attribution::Transport;
 use crate::flags::value::Listen;
 
-/// What the audit listener, the fact transport and the resolver need.
+/// Settings of the audit listener, the fact transport and the resolver.
 #[derive(Debug, Clone)]
 pub struct AttributionSettings {
     /// The index and the resolver.
     pub resolver: attribution::Settings,
     /// The audit endpoint.
     pub endpoint: audit::Settings,
-    /// Where it listens.
+    /// The listen address.
     pub listen: Listen,
     /// Its certificates; `None` for plain HTTP.
     pub tls: Option<TlsFiles>,

@@ -22,13 +22,13 @@ use crate::metrics::Metrics;
 use crate::servers::BindError;
 use crate::settings::{GitSettings, Settings};
 
-/// How many reports of branch writers may wait to be written as Events: more than a full branch buffer holds
-/// commits, because one push can publish all of them.
+/// Capacity of the queue of reports to be written as Events. It exceeds the number of commits in a full branch buffer,
+/// because one push can publish all of them.
 const OCCURRENCES: usize = 16 * 1024;
-/// What each waiting item costs of the branch buffer, in bytes.
+/// The bytes charged to the branch buffer for each pending item.
 const ITEM_CHARGE: usize = 1024;
 
-/// What runs for the controllers.
+/// The running fleet supervisor and reconcilers.
 pub(super) struct Control {
     reconcilers: JoinSet<()>,
     receiver: JoinSet<Result<(), BindError>>,
@@ -51,7 +51,7 @@ impl Control {
         let (occurrences, announced) = mpsc::channel(OCCURRENCES);
         let data_dir = settings.git.data_folder.clone();
         std::fs::create_dir_all(&data_dir)
-            .with_context(|| format!("cannot create the data folder {}", data_dir.display()))?;
+            .with_context(|| format!("cannot create the data directory {}", data_dir.display()))?;
         let excluded = vec![views::GROUP.to_owned()];
         let fleet_settings = fleet::Settings {
             data_dir,
@@ -107,27 +107,26 @@ impl Control {
         Ok(control)
     }
 
-    /// Returns once a part has ended that should have gone on.
+    /// Returns when a task exits unexpectedly.
     pub(super) async fn failed(&mut self) -> anyhow::Error {
         tokio::select! {
             Some(ended) = self.reconcilers.join_next() => match ended {
-                Ok(()) => anyhow!("the reconcilers ended on their own"),
-                Err(error) => anyhow!(error).context("the reconcilers broke down"),
+                Ok(()) => anyhow!("the reconcilers exited unexpectedly"),
+                Err(error) => anyhow!(error).context("the reconcilers panicked"),
             },
             Some(ended) = self.receiver.join_next() => match ended {
-                Ok(Ok(())) => anyhow!("the push receiver ended on its own"),
+                Ok(Ok(())) => anyhow!("the push receiver exited unexpectedly"),
                 Ok(Err(error)) => anyhow!(error),
                 Err(error) => anyhow!(error).context("the push receiver panicked"),
             },
             Some(ended) = self.fleet.join_next() => match ended {
-                Ok(()) => anyhow!("the supervisor of the actors ended on its own"),
-                Err(error) => anyhow!(error).context("the supervisor of the actors broke down"),
+                Ok(()) => anyhow!("the fleet supervisor exited unexpectedly"),
+                Err(error) => anyhow!(error).context("the fleet supervisor panicked"),
             },
         }
     }
 
-    /// Stops giving orders, then lets the branch writers publish what they hold, then writes the Events about
-    /// that.
+    /// Stops the reconcilers, drains the branch writers, then writes the resulting Events.
     pub(super) async fn stop(&mut self) {
         self.stop_reconcilers.orders.cancel();
         self.stop_fleet.cancel();

@@ -36,7 +36,7 @@ const REMOVAL: Duration = Duration::from_secs(10);
 /// How long the API is served after it was deregistered, for callers who still hold the old routes.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// What runs for the extension API. Nothing does when it is off.
+/// The tasks of the extension API; none when it is off.
 pub(super) struct ExtensionApi {
     tasks: JoinSet<anyhow::Result<()>>,
     registration: Option<Registered>,
@@ -46,7 +46,7 @@ pub(super) struct ExtensionApi {
     stop: CancellationToken,
 }
 
-/// The registration and the task that keeps it true.
+/// The APIService registration and the task that maintains it.
 struct Registered {
     keeper: Arc<RegistrationKeeper>,
     keeping: CancellationToken,
@@ -112,7 +112,7 @@ impl ExtensionApi {
         reader
     }
 
-    /// Prepares the server, and keeps what it shows and whom it trusts up to date.
+    /// Builds the server and keeps its views and authentication configuration up to date.
     fn server(
         &mut self,
         client: kube::Client,
@@ -221,17 +221,17 @@ impl ExtensionApi {
         }
     }
 
-    /// Returns once a part has ended that should have gone on.
+    /// Returns when a task exits unexpectedly.
     pub(super) async fn failed(&mut self) -> anyhow::Error {
         match self.tasks.join_next().await {
             None => std::future::pending().await,
-            Some(Ok(Ok(()))) => anyhow!("a part of the extension API ended on its own"),
+            Some(Ok(Ok(()))) => anyhow!("an extension API task exited unexpectedly"),
             Some(Ok(Err(error))) => error.context("the extension API failed"),
-            Some(Err(error)) => anyhow!(error).context("a part of the extension API broke down"),
+            Some(Err(error)) => anyhow!(error).context("an extension API task panicked"),
         }
     }
 
-    /// Takes the registration away while everything is still served.
+    /// Removes the APIService while the server is still running.
     pub(super) async fn deregister(&mut self) {
         self.leaving.cancel();
         let Some(mut registered) = self.registration.take() else {
@@ -282,7 +282,7 @@ async fn install_certificates(
         if let Some(serving) = serving
             && let Err(error) = certificate.install(&serving.chain, serving.key.expose())
         {
-            tracing::error!(%error, "the serving certificate cannot be used; the one before stays");
+            tracing::error!(%error, "the serving certificate cannot be used; keeping the previous one");
         }
         tokio::select! {
             () = stop.cancelled() => return,

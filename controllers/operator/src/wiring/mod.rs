@@ -1,9 +1,8 @@
-//! Starts every part in order and stops them in the opposite one.
+//! Starts the components in order and stops them in reverse.
 //!
-//! The order is that of the reference documents: metrics first, then the actors' supervisor, then what
-//! drives it, then what is served. Probes and metrics answer until the very end, so that a drain that takes
-//! minutes can be watched. [`control`] holds the actors and the reconcilers, [`extension_api`] what is
-//! served through the aggregator.
+//! Metrics start first, then the fleet supervisor, the reconcilers and the served APIs. Probes and metrics stay up
+//! until exit, so that a long drain can be observed. [`control`] runs the actors and reconcilers, and [`extension_api`]
+//! the aggregated API.
 
 pub(crate) mod api_availability;
 mod attribution;
@@ -44,7 +43,7 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
     let client = reconcilers::own_client(settings.source.kubeconfig.as_deref())
         .await
         .context(
-            "cannot tell how to reach the cluster; run in a Pod, or use --kubeconfig or KUBECONFIG",
+            "cannot load the cluster configuration; run in a Pod, or use --kubeconfig or KUBECONFIG",
         )?;
     let mut election = Election::start(&settings, client.clone());
     let leadership = election.leadership.clone();

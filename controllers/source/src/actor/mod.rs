@@ -1,8 +1,8 @@
-//! The actor of one source: asks for the types, keeps the plans, starts and stops watches.
+//! The source actor: runs discovery, keeps the watch plans, and starts and stops watches.
 //!
-//! Read [`state`] for what it knows and `published` for what it tells. This file is the loop: one closed set
-//! of events, and after each of them the running watches are brought into line with the plans. It never
-//! waits for anything but the next event; discovery and the watches are tasks of their own.
+//! [`state`] contains its state and `published` its view for the board. This file is the event loop: after each event
+//! it reconciles the running watches with the plans. It only ever waits for the next event; discovery and watches run
+//! as separate tasks.
 
 mod published;
 mod state;
@@ -39,43 +39,42 @@ const API_CHANGE_DEBOUNCE: Duration = Duration::from_millis(300);
 /// The API server updates discovery asynchronously, so such a round is repeated once after this long.
 const API_CHANGE_RECHECK: Duration = Duration::from_secs(3);
 
-/// Tells the time.
+/// A source of the current time.
 pub type Clock = Arc<dyn Fn() -> Now + Send + Sync>;
 
-/// What a source publishes.
+/// The board publishers of a source.
 #[derive(Debug)]
 pub struct Publishers {
-    /// How the cluster and each stream are doing.
+    /// The state of the cluster and of each stream.
     pub view: Publisher<board::SourceView>,
-    /// What the cluster serves.
+    /// The types that the cluster serves.
     pub catalog: Publisher<TypeCatalogView>,
 }
 
-/// Everything that a source works with.
+/// The actor for one source cluster.
 pub struct Source {
     /// The `KubeProvider` that it works for.
     pub key: KubeProviderKey,
     /// The connection, with the provider's credential.
     pub connection: Connection,
-    /// How it works.
+    /// The settings shared by all sources.
     pub settings: Settings,
-    /// Where it publishes.
+    /// The board publishers.
     pub publishers: Publishers,
-    /// What the time is.
+    /// The source of the current time.
     pub clock: Clock,
-    /// What it counts.
+    /// The metrics shared by all sources.
     pub metrics: Metrics,
 }
 
 impl Source {
-    /// Works until it is cancelled or nobody holds a handle any more; then stops every watch and waits for
-    /// it.
+    /// Runs until cancelled or until all handles are dropped, then stops every watch and waits for it.
     pub async fn run(self, inbox: Inbox, cancel: CancellationToken) {
         Actor::new(self, cancel).run(inbox).await;
     }
 }
 
-/// What the loop waits for.
+/// An input of the event loop.
 enum Event {
     Command(Command),
     RefreshDue,
@@ -103,7 +102,7 @@ struct Actor {
     metrics: Metrics,
     state: State,
     tasks: JoinSet<Finished>,
-    /// Which watch a task is, for tasks that end without saying so.
+    /// Maps tasks to watches, to identify a task that panicked.
     watches: BTreeMap<Id, StreamKey>,
     discovering: bool,
     schemas: Arc<Schemas>,
@@ -235,8 +234,8 @@ impl Actor {
         }
     }
 
-    /// Tells the branch that a collection no longer feeds the target. Until it knows, the watch counts as
-    /// running, so that nothing is handed over in its place.
+    /// Notifies the branch that a collection no longer feeds the target. Until then the watch counts as running, so
+    /// that no replacement delivers first.
     fn let_go(&mut self, key: StreamKey, sink: Arc<dyn Sink>) {
         let ends_as = key.clone();
         let task = self.tasks.spawn(async move {
@@ -280,7 +279,7 @@ impl Actor {
         }
     }
 
-    /// A task that panics is a broken invariant; its watch starts anew with the next round of discovery.
+    /// A task that panics is a broken invariant; its watch starts again with the next round of discovery.
     fn failed(&mut self, error: &JoinError) {
         tracing::error!(source = %self.key, %error, "a task of the source ended unexpectedly");
         match self.watches.remove(&error.id()) {
@@ -289,7 +288,7 @@ impl Actor {
         }
     }
 
-    /// Starts and stops watches until the plans are followed as far as they can be now.
+    /// Starts and stops watches to match the plans as far as is currently possible.
     fn bring_into_line(&mut self) {
         for (target, diff) in self.state.differences() {
             for collection in diff.stop {

@@ -1,11 +1,10 @@
-//! What the board is told.
+//! Builds the source's view for the board.
 
 use board::{SourceView, TargetStreams};
 
 use super::state::{State, StreamKey, Target};
 
-/// Returns everything that readers may know. A target whose types are not known yet is left out: nothing can
-/// be said about it.
+/// Builds the view. Targets whose types are not discovered yet are omitted.
 pub(super) fn view(state: &State) -> SourceView {
     let targets = state.targets.iter().filter_map(|(key, target)| {
         let streams = streams(state, target)?;

@@ -1,4 +1,4 @@
-//! What a source knows: types, targets with their plans, and the streams that run.
+//! The state of a source: types, targets with their plans, and running streams.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(super) struct StreamKey {
     pub(super) collection: Collection,
 }
 
-/// A watch that runs, or that was told to stop and has not yet.
+/// A watch that is running or stopping.
 pub(super) struct Stream {
     pub(super) served: ServedType,
     pub(super) wildcard_only: bool,
@@ -47,8 +47,7 @@ pub(super) struct Target {
     pub(super) broken: BTreeMap<Collection, Millis>,
 }
 
-/// Everything that the actor knows. It starts and cancels nothing by itself, except that stopping a stream
-/// cancels it.
+/// The actor's state. It starts and cancels nothing itself, except that stopping a stream cancels it.
 pub(super) struct State {
     policy: Policy,
     removal_grace: Duration,
@@ -87,8 +86,8 @@ impl State {
         self.catalog.as_ref()
     }
 
-    /// Takes in a declaration. Returns whether it names something that the cluster did not serve when it was
-    /// last asked, so that it is worth asking again at once.
+    /// Records a declaration. Returns whether it names a type that the last discovery lacked, so that discovery should
+    /// run again now.
     pub(super) fn declare(&mut self, declaration: TargetDeclaration) -> bool {
         let before = self.targets.remove(&declaration.target);
         let same_branch = before
@@ -128,7 +127,7 @@ impl State {
         }
     }
 
-    /// Takes in an answer of discovery. Returns whether the types are others than before.
+    /// Records a discovery result. Returns whether the types changed.
     pub(super) fn absorb(&mut self, scan: Scan, now: Millis) -> bool {
         self.failures = 0;
         self.registry.absorb(scan, now, self.removal_grace);
@@ -151,7 +150,7 @@ impl State {
         true
     }
 
-    /// Tells once of each sensitive type that the cluster does not serve: it may come later, or be a typo (B089).
+    /// Warns once for each sensitive type that the cluster does not serve: it may appear later, or be a typo.
     fn warn_of_unserved(&self, catalog: &Catalog) {
         let unserved = |catalog: &Catalog| {
             let served = catalog.types().map(|(type_id, _)| type_id);
@@ -162,12 +161,12 @@ impl State {
             tracing::warn!(
                 resource = %type_id,
                 "--additional-sensitive-resources names a type that the cluster does not serve; if it is misspelt, \
-                 what was meant is written in plain text"
+                 the intended type is written in plain text"
             );
         }
     }
 
-    /// Takes in a failure of discovery, which changes no type. Returns when to ask again at the latest.
+    /// Records a discovery failure, which changes no type. Returns the latest time to retry.
     pub(super) fn discovery_failed(&mut self, api_error: &ApiError, now: Millis) -> Duration {
         let message = api_error.message.clone();
         self.api = match (api_error.kind, &self.api) {
@@ -199,7 +198,7 @@ impl State {
         })
     }
 
-    /// Says for each target what has to start and stop.
+    /// Returns the watches to start and stop for each target.
     pub(super) fn differences(&self) -> Vec<(TargetKey, PlanDiff)> {
         let mut targets: BTreeSet<&TargetKey> = self.targets.keys().collect();
         targets.extend(self.streams.keys().map(|key| &key.target));
@@ -261,8 +260,8 @@ impl State {
         }
     }
 
-    /// Says whom to tell that a collection is no longer followed, now that its watch has stopped: the branch of
-    /// the target, unless the target has left it or follows the collection again.
+    /// Returns the sink to notify that a collection's watch has stopped, unless the target has left that branch or
+    /// watches the collection again.
     pub(super) fn let_go_by(&self, key: &StreamKey) -> Option<Arc<dyn Sink>> {
         let target = self.targets.get(&key.target)?;
         let stream = self.streams.get(key)?;
@@ -274,7 +273,7 @@ impl State {
         (same_branch && !followed).then(|| Arc::clone(&stream.sink))
     }
 
-    /// Takes in the end of a watch.
+    /// Records the end of a watch.
     pub(super) fn ended(&mut self, key: &StreamKey, end: WatchEnd) {
         let stream = self.streams.remove(key);
         let target = self.targets.get_mut(&key.target);
@@ -285,7 +284,7 @@ impl State {
         }
     }
 
-    /// Takes in the unexpected end of a watch.
+    /// Records the unexpected end of a watch.
     pub(super) fn broke(&mut self, key: &StreamKey, now: Millis) {
         self.streams.remove(key);
         if let Some(target) = self.targets.get_mut(&key.target) {
@@ -303,7 +302,7 @@ impl State {
             (Some(stream), _) if !stream.stopping => stream.view.borrow().clone(),
             (_, Some(since)) => idle(StreamState::Blocked {
                 reason: "WatchError".to_owned(),
-                message: "the watch ended unexpectedly and starts again soon".to_owned(),
+                message: "the watch ended unexpectedly and will be restarted".to_owned(),
                 since: *since,
             }),
             (_, None) => idle(StreamState::Pending),

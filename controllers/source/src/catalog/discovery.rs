@@ -1,4 +1,4 @@
-//! Asks a cluster what it serves: two calls, however many groups it has.
+//! Aggregated discovery: two requests, regardless of the number of groups.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use kube::core::discovery::v2::APIGroupDiscoveryList;
 use super::scan::Scan;
 use crate::api_error::ApiError;
 
-/// Asks for everything. One half that answers is used without the other; both halves failing is a fault.
+/// Reads `/api` and `/apis`. If one fails, the other is still used; it is an error only if both fail.
 pub(crate) async fn scan(client: &Client, answer_limit: Duration) -> Result<Scan, ApiError> {
     let core = within(answer_limit, client.list_core_api_versions_aggregated());
     let grouped = within(answer_limit, client.list_api_groups_aggregated());
@@ -37,8 +37,7 @@ async fn within(
         }
     };
     if answer.items.is_empty() {
-        // Older servers answer the same request in another form, of which nothing is left here. Taken at
-        // its word it would say that the cluster serves nothing.
+        // Older servers respond in the legacy format, which decodes as empty. That must not be read as "no types".
         return Err(ApiError::unavailable(
             "the API server does not offer aggregated discovery (Kubernetes 1.30 or newer is needed)",
         ));

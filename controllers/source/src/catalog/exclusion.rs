@@ -1,7 +1,6 @@
 //! Types that are never mirrored, whatever a rule names.
 //!
-//! Each of them is written by the cluster itself, many times a minute or on behalf of something else, so a
-//! document of it could be neither meant nor kept.
+//! The cluster writes them itself, many times a minute or on behalf of another object, so they are not desired state.
 
 use model::TypeId;
 
@@ -39,7 +38,7 @@ pub(crate) fn is_excluded_from_wildcard(type_id: &TypeId, api_groups: &[String])
         || (&*type_id.group == OWN_GROUP && !api_groups.iter().any(|group| group == OWN_GROUP))
 }
 
-/// Says whether the type is never mirrored.
+/// Returns whether the type is never mirrored.
 pub fn is_excluded(type_id: &TypeId, excluded_groups: &[String]) -> bool {
     let id = (&*type_id.group, &*type_id.resource);
     NEVER_MIRRORED.contains(&id)

@@ -1,9 +1,8 @@
-//! Whether a type can be followed: the checks that it must pass, in order.
+//! The checks that a type must pass to be watched.
 //!
-//! Served, trusted and stable are answered by the registry: it forgets what is not served and not in its
-//! grace, and says whether the group's server answered. The rest is judged here: identity, scope, verbs and
-//! policy. Where a type comes from, whether it is sensitive and whether it can be scaled never stand in the
-//! way.
+//! The registry tracks whether a type is served, in its removal grace period, and from an up-to-date discovery result.
+//! This module checks identity, scope, verbs and policy. A type's origin, sensitivity and scale subresource never
+//! prevent watching it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,24 +12,24 @@ use model::{Sensitivity, TypeId};
 use super::exclusion;
 use super::scan::ServedResource;
 
-/// What must be possible with a type to see all of its state.
+/// The verbs needed to observe all objects of a type.
 const NEEDED_VERBS: &[&str] = &["get", "list", "watch"];
-/// One of these must be possible, else nobody could have meant what the type's objects say. Deleting counts:
-/// it is all that is left of a custom type whose definition is being deleted, and those deletions are seen.
+/// A type needs one of these verbs, or its objects cannot be desired state. Delete counts: it is the only write verb
+/// left while a CRD is being deleted, and those deletions must be observed.
 const WRITE_VERBS: &[&str] = &["create", "update", "patch", "delete"];
 
-/// Whether a type can be followed.
+/// Whether a type can be watched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Followability {
-    /// It can.
+    /// The type can be watched.
     Followable,
-    /// It could when it was last seen, and nothing proves that it is gone: it stays watched.
+    /// The type was watchable when last seen and is not known to be gone, so it stays watched.
     Retained,
-    /// It cannot, for these reasons.
+    /// The type cannot be watched, for these reasons.
     Refused(Vec<Obstacle>),
 }
 
-/// Why a type cannot be followed.
+/// A reason why a type cannot be watched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
     /// Discovery names no kind, or several.
@@ -41,24 +40,24 @@ pub enum Obstacle {
     ScopeUnknown,
     /// It cannot be read as a collection.
     MissingVerbs(Vec<&'static str>),
-    /// Nobody can write it.
+    /// The type is read-only.
     ReadOnly,
     /// It is never mirrored.
     Excluded,
 }
 
-/// What the installer decided about types.
+/// The operator's configuration for types.
 #[derive(Debug, Clone, Default)]
 pub struct Policy {
-    /// Which types are encrypted.
+    /// The sensitive types.
     pub sensitivity: Sensitivity,
     /// Groups of which nothing is mirrored.
     pub excluded_groups: Vec<String>,
 }
 
 impl Followability {
-    /// Judges one resource. `kind_shared` says whether another resource of its group version has its kind,
-    /// `trusted` whether the last answer about its group version is up to date and names it.
+    /// Classifies a resource. `kind_shared`: another resource of its group version has the same kind. `trusted`: the
+    /// last discovery result for its group version is up to date and lists it.
     pub fn classify(
         type_id: &TypeId,
         resource: &ServedResource,
@@ -87,7 +86,7 @@ impl Followability {
         }
     }
 
-    /// Says whether a rule that selects the type gets a watch.
+    /// Returns whether a rule that selects the type gets a watch.
     pub fn is_watched(&self) -> bool {
         match self {
             Self::Followable | Self::Retained => true,
@@ -117,7 +116,7 @@ impl fmt::Display for Obstacle {
             Self::KindShared => f.write_str("shares its kind with another resource"),
             Self::ScopeUnknown => f.write_str("has no known scope in discovery"),
             Self::MissingVerbs(verbs) => write!(f, "does not offer {}", verbs.join(", ")),
-            Self::ReadOnly => f.write_str("cannot be written, so nobody means its objects"),
+            Self::ReadOnly => f.write_str("is read-only and is not mirrored"),
             Self::Excluded => f.write_str("is never mirrored"),
         }
     }

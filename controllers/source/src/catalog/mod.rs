@@ -1,9 +1,9 @@
-//! Which types a cluster serves, and which of them can be followed.
+//! The types that a cluster serves, and which of them can be watched.
 //!
-//! `discovery` makes the two calls, and `schemas` those for what custom kinds look like; everything else is pure. Read [`scan`] (one answer of the cluster as
-//! facts), [`registry`] (what is known across answers: a failed group keeps its last facts, a vanished type
-//! has a grace), [`followability`] with [`exclusion`] (the checks that a type must pass) and [`version`]
-//! (which version is used when a rule names none).
+//! `discovery` and `schemas` call the API server; everything else is pure. [`scan`] is one discovery result.
+//! [`registry`] merges results over time: a failed group keeps its last data and a missing type gets a grace period.
+//! [`followability`] and [`exclusion`] decide what can be watched, and [`version`] picks the version when a rule names
+//! none.
 
 pub mod exclusion;
 pub mod followability;
@@ -26,8 +26,7 @@ pub use registry::Registry;
 pub use scan::{GroupVersionScan, ResourceScope, Scan, ServedResource};
 pub use schemas::KindSchema;
 
-/// Every type that a cluster serves, in every version, as it is read by whoever has to recognise documents.
-/// Sorted by type; of one type the preferred version comes first.
+/// Every served type in every version, used to recognize documents. Sorted by type, preferred version first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TypeCatalogView {
     /// The types, also those that are never mirrored.
@@ -36,16 +35,16 @@ pub struct TypeCatalogView {
     pub schemas: Vec<KindSchema>,
 }
 
-/// One version of one type, and whether it can be followed.
+/// One version of one type, and whether it can be watched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CatalogVersion {
     /// The type in this version.
     pub served: ServedType,
-    /// Whether it can be followed.
+    /// Whether it can be watched.
     pub followability: Followability,
 }
 
-/// What a cluster serves, judged. The input of a plan.
+/// The classified types of a cluster; the input of a watch plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Catalog {
     types: BTreeMap<TypeId, Vec<CatalogVersion>>,
@@ -59,7 +58,7 @@ impl Catalog {
         versions.or_default().push(version);
     }
 
-    /// Notes a type that cannot even be described, because its kind or scope is not known.
+    /// Records a type whose kind or scope is unknown.
     pub(crate) fn insert_obstructed(&mut self, type_id: TypeId, obstacles: Vec<Obstacle>) {
         self.obstructed.insert(type_id, obstacles);
     }
@@ -71,14 +70,14 @@ impl Catalog {
             .map(|(type_id, versions)| (type_id, versions.as_slice()))
     }
 
-    /// Returns what keeps a type out that cannot even be described.
+    /// Returns the types whose kind or scope is unknown, with their obstacles.
     pub fn obstructed(&self) -> impl Iterator<Item = (&TypeId, &[Obstacle])> {
         self.obstructed
             .iter()
             .map(|(type_id, obstacles)| (type_id, obstacles.as_slice()))
     }
 
-    /// Counts the types of which at least one version can be followed.
+    /// Counts the types of which at least one version can be watched.
     pub fn followable(&self) -> usize {
         let can_be_watched = |versions: &&Vec<CatalogVersion>| {
             versions
@@ -88,7 +87,7 @@ impl Catalog {
         self.types.values().filter(can_be_watched).count()
     }
 
-    /// Counts the types of which no version can be followed.
+    /// Counts the types of which no version can be watched.
     pub fn excluded(&self) -> usize {
         self.types.len() + self.obstructed.len() - self.followable()
     }

@@ -1,7 +1,7 @@
-//! What is known about a cluster's types across answers.
+//! Merges discovery results over time.
 //!
-//! Discovery blinks: a group's server may not answer, and a type may be missing from one answer and back in
-//! the next. Neither may look like a removal, because a removal stops watches.
+//! Discovery is unreliable: a group's server may not respond, and a type may be missing from one result only. Neither
+//! may be treated as a removal, because a removal stops watches.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use super::scan::{GroupVersionScan, ResourceScope, Scan, ServedResource};
 use super::version;
 use super::{Catalog, CatalogVersion};
 
-/// What is known about the types of one cluster.
+/// The merged discovery results of one cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Registry {
     groups: BTreeMap<String, BTreeMap<String, GroupVersion>>,
 }
 
-/// What is known about one version of one group.
+/// The merged discovery results of one group version.
 #[derive(Debug, Clone, Default)]
 struct GroupVersion {
     /// The place in the group's own order of preference, 0 for the preferred version.
@@ -32,12 +32,12 @@ struct GroupVersion {
 #[derive(Debug, Clone)]
 struct KnownResource {
     facts: ServedResource,
-    /// Since when an up-to-date answer does not name it.
+    /// The time since which up-to-date discovery results have not listed it.
     vanished_at: Option<Millis>,
 }
 
 impl Registry {
-    /// Takes in one answer. `now` only has to be of one clock.
+    /// Merges a discovery result. `now` may come from any clock, as long as it is always the same one.
     pub fn absorb(&mut self, scan: Scan, now: Millis, removal_grace: Duration) {
         let complete = scan.complete;
         let mut seen: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -87,7 +87,7 @@ impl Registry {
         (trusted.len(), degraded.len())
     }
 
-    /// Judges everything that is known.
+    /// Classifies all known types.
     pub fn catalog(&self, policy: &Policy) -> Catalog {
         let mut catalog = Catalog::default();
         for (group, versions) in &self.groups {
@@ -115,7 +115,7 @@ impl GroupVersion {
     fn absorb(&mut self, answered: GroupVersionScan, now: Millis) {
         self.trusted = answered.current;
         if !answered.current {
-            // What a stale answer still says is only news about types never heard of.
+            // A stale result is only used for types that are not known yet.
             for (name, facts) in answered.resources {
                 self.resources.entry(name).or_insert(KnownResource {
                     facts,

@@ -1,10 +1,10 @@
-//! One answer to "what do you serve?", as facts without judgement.
+//! One discovery result, before classification.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use kube::core::discovery::v2::{APIGroupDiscovery, APIResourceDiscovery, APIVersionDiscovery};
 
-/// Everything that one round of discovery said.
+/// The result of one discovery refresh.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Scan {
     /// The group versions, those of one group in descending order of preference.
@@ -13,7 +13,7 @@ pub struct Scan {
     pub complete: bool,
 }
 
-/// What discovery said about one version of one group.
+/// The discovery result for one group version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupVersionScan {
     /// The group, empty for core.
@@ -26,18 +26,18 @@ pub struct GroupVersionScan {
     pub resources: BTreeMap<String, ServedResource>,
 }
 
-/// What discovery said about one resource.
+/// The discovery result for one resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServedResource {
-    /// The kinds that it was named with. One is right; none or several are a fault of the server.
+    /// The kinds reported for it. Anything but exactly one is a server bug.
     pub kinds: BTreeSet<String>,
-    /// Where its objects live.
+    /// The scope, if discovery reported one.
     pub scope: Option<ResourceScope>,
-    /// What can be done with it.
+    /// The supported verbs.
     pub verbs: BTreeSet<String>,
 }
 
-/// Where the objects of a resource live.
+/// Whether a resource is namespaced or cluster-scoped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResourceScope {
     /// In no namespace.

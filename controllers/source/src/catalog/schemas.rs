@@ -1,8 +1,8 @@
-//! What custom kinds look like: the schemas that the API server publishes, for the defaults in them.
+//! OpenAPI schemas of custom kinds, read for their defaults.
 //!
-//! The index of the OpenAPI documents names each with a hash, so that a document is fetched once and again only
-//! when it changed. Every client that may ask what the API server serves may read them. Schemas are an aid:
-//! without them a default of a custom kind counts like any other value.
+//! The OpenAPI index lists each document with a hash, so a document is fetched again only when it changes. Any client
+//! that may use discovery may read them. Schemas are optional: without one, a default of a custom kind is treated like
+//! any other value.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use serde_json::{Map, Value};
 use super::scan::{GroupVersionScan, Scan};
 use crate::api_error::ApiError;
 
-/// The groups that the API server brings along. Their defaults are known without asking.
+/// The built-in API groups, whose defaults are already known.
 const BUILT_IN: [&str; 23] = [
     "",
     "admissionregistration.k8s.io",
@@ -53,7 +53,7 @@ pub struct KindSchema {
     pub schema: Value,
 }
 
-/// The schemas of all custom kinds, by the address of the document that they stand in.
+/// The schemas of all custom kinds, by the URL of their OpenAPI document.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Schemas {
     documents: BTreeMap<String, Arc<Vec<KindSchema>>>,
@@ -119,7 +119,7 @@ async fn get(client: &Client, answer_limit: Duration, address: &str) -> Result<V
         .header(http::header::ACCEPT, "application/json")
         .body(Vec::new())
         .map_err(|_| {
-            ApiError::unavailable("the API server names a document that has no address")
+            ApiError::unavailable("the API server lists an OpenAPI document without a valid URL")
         })?;
     match tokio::time::timeout(answer_limit, client.request::<Value>(request)).await {
         Ok(answer) => Ok(answer?),
@@ -158,7 +158,7 @@ fn kinds(of: &GroupVersionScan, document: &Value) -> Vec<KindSchema> {
     found
 }
 
-/// Says whether a schema fills something in, or lets a value be spelled in two ways. The others are not kept.
+/// Returns whether a schema fills something in, or lets a value be spelled in two ways. The others are not kept.
 fn says_something(schema: &Value) -> bool {
     match schema {
         Value::Object(map) => {
@@ -171,7 +171,7 @@ fn says_something(schema: &Value) -> bool {
     }
 }
 
-/// Descriptions are most of a schema, and nobody here reads them. A property may have that name too.
+/// Removes descriptions, which are most of a schema and are not used. A property may also be named `description`.
 fn without_descriptions(schema: &Value) -> Value {
     match schema {
         Value::Object(map) => {

@@ -1,4 +1,4 @@
-//! What has to start and stop so that the running watches follow a plan.
+//! Computes which watches to start and stop to match a plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +21,7 @@ pub struct PlanDiff {
 }
 
 impl WatchPlan {
-    /// Compares the plan with what is running: each collection with its version, and those that have been
-    /// told to stop and have not yet.
+    /// Compares the plan with the running watches (each collection with its version) and those that are still stopping.
     pub fn diff(
         &self,
         running: &BTreeMap<Collection, ServedType>,

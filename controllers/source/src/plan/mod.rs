@@ -1,7 +1,7 @@
-//! From the rules of a target and the types of a cluster to the collections that are watched.
+//! Resolves a target's rules against a cluster's types into the collections to watch.
 //!
-//! All of it is pure. Read [`select`] (what one rule selects), [`resolve`] here (rules together; which of them
-//! overlap is decided in `policy`) and [`diff`] (what has to start and stop).
+//! Pure. [`select`] resolves one rule, [`resolve`] combines rules (`policy` decides overlaps), and [`diff`] computes
+//! which watches to start and stop.
 
 mod authorize;
 pub mod diff;
@@ -22,7 +22,7 @@ pub use authorize::grant_refusal;
 pub use diff::PlanDiff;
 use select::{Reading, Selection};
 
-/// What is watched for one target, and what became of each of its rules.
+/// The collections to watch for a target, and the resolution of each rule.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct WatchPlan {
     /// Each collection with the version that it is read in.

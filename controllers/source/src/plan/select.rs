@@ -1,4 +1,4 @@
-//! What the items of one rule select.
+//! Resolves the items of one rule into collections.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ pub(super) struct Reading {
     pub(super) preference: usize,
 }
 
-/// What one rule selects.
+/// The collections that one rule selects.
 #[derive(Debug, Default)]
 pub(super) struct Selection {
     /// Each collection with the place of its item in the rule.
@@ -160,7 +160,7 @@ fn pick_version(item: &ItemDeclaration, versions: &[CatalogVersion]) -> Result<R
 fn classify(item: &ItemDeclaration, version: &CatalogVersion) -> Result<(), String> {
     match (&item.scope, version.served.namespaced) {
         (Scope::Cluster, true) => {
-            return Err("lives in namespaces, so only a WatchRule selects it".to_owned());
+            return Err("is namespaced, so only a WatchRule selects it".to_owned());
         }
         (Scope::AllNamespaces | Scope::Namespace(_), false) => {
             return Err("is cluster-scoped, so only a ClusterWatchRule selects it".to_owned());
@@ -205,7 +205,7 @@ fn within(item: &ItemDeclaration) -> String {
     }
 }
 
-/// An empty list says as little as an absent one.
+/// Treats an empty list as absent.
 fn given(list: &Option<Vec<String>>) -> Option<&[String]> {
     list.as_deref().filter(|list| !list.is_empty())
 }

@@ -140,7 +140,7 @@ fn a_name_that_selects_nothing_is_told_and_is_no_error() {
         ),
         (
             "-|-|configmaps|cluster",
-            "configmaps lives in namespaces, so only a WatchRule selects it",
+            "configmaps is namespaced, so only a WatchRule selects it",
         ),
         ("-|-|pods|a", "pods is never mirrored"),
         (

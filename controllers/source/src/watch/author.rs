@@ -16,7 +16,7 @@ use super::session::WatchEvent;
 
 /// Bytes of held changes at which a watch stops reading.
 const MAX_HELD_BYTES: usize = 16 << 20;
-/// What a held change takes beside its content.
+/// The memory overhead of a held change, in addition to its content.
 const BYTES_PER_CHANGE: usize = 1024;
 
 /// Where the authors of a watch's changes come from.

@@ -1,4 +1,4 @@
-//! What one object of a stream means: wanted, going, or left out on purpose.
+//! Classifies a watched object as mirrored, terminating or left out.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use super::memory::Memory;
 
-/// What one object means.
+/// The classification of an object.
 #[derive(Debug)]
 pub(super) enum Classified {
     /// It is mirrored.
@@ -28,10 +28,10 @@ pub(super) enum Classified {
     },
 }
 
-/// Judges an object as the API server sent it.
+/// Classifies an object as the API server sent it.
 ///
-/// `wildcard` is the session's memory if only a wildcard selects the collection. An object that is already
-/// mirrored stays so, or the edit that restores its generated state would be lost.
+/// `wildcard` is the session's memory if only a wildcard selects the collection. An object that is already mirrored
+/// stays so, or the edit that restores its generated state would be lost.
 pub(super) fn classify(
     served: &Arc<ServedType>,
     wildcard: Option<&Memory>,

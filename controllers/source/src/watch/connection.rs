@@ -1,4 +1,4 @@
-//! The connection to the API server: one collection's requests, and their answers as events.
+//! LIST and watch requests for one collection, with their responses as events.
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -24,7 +24,7 @@ const PAGE_SIZE: u32 = 500;
 /// The events of one connection, in order; an error is the last item.
 pub(crate) type EventStream = BoxStream<'static, Result<WatchEvent, ApiError>>;
 
-/// What a watch needs of an API server.
+/// The API server operations that a watch needs.
 pub(crate) trait CollectionApi: Send + Sync + 'static {
     /// Opens a stream.
     fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>>;
@@ -38,7 +38,7 @@ pub(crate) trait CollectionApi: Send + Sync + 'static {
 pub(crate) struct Page {
     pub(crate) objects: Vec<Map<String, Value>>,
     pub(crate) resource_version: String,
-    /// Where the next page begins, while there is one.
+    /// The continue token, unless this is the last page.
     pub(crate) next: Option<String>,
 }
 
@@ -59,7 +59,7 @@ impl KubeCollection {
         settings: &Settings,
     ) -> Self {
         let selects_all = collection.selector.selects_all();
-        // Watches that start together must not all come back together.
+        // Jitter, so that watches that start together do not reconnect together.
         let share = 0.8 + 0.2 * pace::jitter(collection, 0);
         let session_limit = settings.session_limit.mul_f64(share);
         Self {

@@ -1,15 +1,14 @@
-//! What a session remembers of what was handed over, one entry for each object of the collection.
+//! The last delivered state of each object in a collection.
 
 use std::collections::HashMap;
 
 use model::{DesiredObject, ObjectDigest, ResourceId, Uid};
 
-/// What was last accepted, by object. As large as the collection, and no larger: an object that is gone is
-/// forgotten.
+/// The last accepted state of each object. Deleted objects are removed, so it is no larger than the collection.
 #[derive(Debug, Default)]
 pub(super) struct Memory(HashMap<ResourceId, Known>);
 
-/// What was last accepted of one object.
+/// The last accepted state of one object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Known {
     /// Its content, by digest.
@@ -22,7 +21,7 @@ pub(super) enum Known {
 }
 
 impl Known {
-    /// What is remembered once the object's content is accepted.
+    /// Returns the state to record once the object's content is accepted.
     pub(super) fn present(object: &DesiredObject) -> Self {
         Self::Present {
             uid: object.uid().cloned(),
@@ -37,7 +36,7 @@ impl Memory {
         self.0.get(id)
     }
 
-    /// Says whether exactly this content of this incarnation was accepted last.
+    /// Returns whether exactly this content of this UID was accepted last.
     pub(super) fn has(&self, object: &DesiredObject) -> bool {
         match self.0.get(object.id()) {
             Some(Known::Present { uid, digest }) => {
@@ -47,7 +46,7 @@ impl Memory {
         }
     }
 
-    /// Says whether some content of this incarnation was accepted last.
+    /// Returns whether some content of this UID was accepted last.
     pub(super) fn has_incarnation(&self, object: &DesiredObject) -> bool {
         match self.0.get(object.id()) {
             Some(Known::Present { uid, .. }) => uid.as_ref() == object.uid(),
@@ -55,7 +54,7 @@ impl Memory {
         }
     }
 
-    /// Says whether the removal of this incarnation was accepted already.
+    /// Returns whether the removal of this UID was accepted already.
     pub(super) fn is_going(&self, id: &ResourceId, uid: Option<&Uid>) -> bool {
         match self.0.get(id) {
             Some(Known::RemovedObject { uid: known }) => known.as_ref() == uid,

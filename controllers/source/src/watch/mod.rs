@@ -1,9 +1,8 @@
 //! The watch of one collection for one target.
 //!
-//! Read [`session`] first: the pure machine that says what each event means. [`memory`] is what it remembers
-//! of what was handed over, [`replay`] how initial events become an object set, [`classify`] what a single
-//! object means. [`run`] is the loop around it, [`connection`] the only place that knows HTTP, [`pace`] when
-//! to try again, [`progress`] what the board is told, and [`author`] whom a change is credited to.
+//! Start with [`session`], the pure state machine. [`memory`] records what was delivered, [`replay`] turns initial
+//! events into a snapshot, and [`classify`] classifies one object. [`run`] is the I/O loop, [`connection`] the only
+//! HTTP code, [`pace`] the reconnect backoff, [`progress`] the status for the board, and [`author`] the attribution.
 
 pub(crate) mod author;
 mod classify;

@@ -1,4 +1,4 @@
-//! When a watch connects again.
+//! Reconnect delays for watches.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(super) fn spread(delay: Duration, jitter: f64) -> Duration {
     delay.mul_f64(0.75 + 0.5 * jitter.clamp(0.0, 1.0))
 }
 
-/// Returns how long to wait after a fault; the server may ask for more than the usual delay.
+/// Returns how long to wait after an error; the server may ask for more than the usual delay.
 pub(super) fn after_error(delay: Duration, jitter: f64, asked: Option<Duration>) -> Duration {
     let asked = asked.unwrap_or_default().min(LONGEST_WAIT);
     spread(delay, jitter).max(asked)

@@ -1,4 +1,4 @@
-//! What the board is told about one watch.
+//! Reports the state of a watch to the board.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::api_error::{ApiError, ApiErrorKind};
 /// for each object.
 const STEP: usize = 200;
 
-/// The side that a watch writes. Only the last value counts; whoever collects the views is woken.
+/// The writing end of a watch's status. Only the last value is kept; each update wakes the source actor.
 #[derive(Debug)]
 pub(crate) struct Progress {
     view: watch::Sender<StreamView>,
@@ -38,7 +38,7 @@ impl Progress {
         self.view.subscribe()
     }
 
-    /// Tells that so many initial events have arrived.
+    /// Reports that so many initial events have arrived.
     pub(super) fn replaying(&self, received: usize) {
         // A retry that has received nothing yet is no progress.
         let is_retry = received == 0 && matches!(self.state(), StreamState::Blocked { .. });
@@ -47,7 +47,7 @@ impl Progress {
         }
     }
 
-    /// Tells that the snapshot is handed over, and what it left out.
+    /// Reports that the snapshot is delivered, and what it left out.
     pub(super) fn snapshot(&self, left_out: BTreeMap<String, u64>) {
         self.update(|view| StreamView {
             state: view.state.clone(),
@@ -55,12 +55,12 @@ impl Progress {
         });
     }
 
-    /// Tells that live events follow.
+    /// Reports that live events follow.
     pub(super) fn streaming(&self) {
         self.set(StreamState::Streaming);
     }
 
-    /// Tells that the stream cannot run.
+    /// Reports that the stream cannot run.
     pub(super) fn blocked_by(&self, api_error: &ApiError, now: Millis) {
         let reason = match api_error.kind {
             ApiErrorKind::Unauthenticated | ApiErrorKind::Forbidden => "WatchNotPermitted",
@@ -73,18 +73,18 @@ impl Progress {
         self.blocked(reason, &api_error.message, now);
     }
 
-    /// Tells that the branch takes nothing in at the moment.
+    /// Reports that the branch takes nothing in at the moment.
     pub(super) fn paused(&self, now: Millis) {
-        let message = "the branch takes no changes in until it can publish again";
+        let message = "the branch accepts no changes until it can publish again";
         self.blocked("BranchIntakePaused", message, now);
     }
 
-    /// Returns what is told at the moment.
+    /// Returns the currently reported state.
     pub(super) fn state(&self) -> StreamState {
         self.view.borrow().state.clone()
     }
 
-    /// Tells a state, as it was told before.
+    /// Restores a previously reported state.
     pub(super) fn set(&self, state: StreamState) {
         self.update(|view| StreamView {
             state,

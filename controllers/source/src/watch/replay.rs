@@ -1,8 +1,7 @@
-//! How initial events become one object set.
+//! Collects initial events into a snapshot.
 //!
-//! Initial events are no history: an object may come more than once, and changes that happen meanwhile are
-//! mixed in. The last word on each object counts. A removal that is seen here is a removal all the same, so
-//! it is kept and handed over behind the set.
+//! An object may appear more than once, and concurrent changes are mixed in; the last event for each object wins.
+//! Removals seen during the replay are kept and delivered after the snapshot.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,11 +33,11 @@ enum Replayed {
 pub(super) struct SeenRemoval {
     pub(super) id: ResourceId,
     pub(super) resource_version: String,
-    /// What is remembered once it is accepted.
+    /// The state to record once it is accepted.
     pub(super) known: Option<Known>,
 }
 
-/// What the initial events add up to.
+/// The result of a complete replay.
 #[derive(Debug, Default)]
 pub(crate) struct ObjectSet {
     /// The objects that are mirrored, sorted by identity.
@@ -50,7 +49,7 @@ pub(crate) struct ObjectSet {
 }
 
 impl Replay {
-    /// Takes in an object that is there.
+    /// Records an object that is there.
     pub(super) fn see(&mut self, judged: Classified) {
         self.received += 1;
         match judged {
@@ -84,7 +83,7 @@ impl Replay {
         }
     }
 
-    /// Takes in the end of an object.
+    /// Records the end of an object.
     pub(super) fn see_deleted(&mut self, judged: Classified) {
         let (id, resource_version) = match judged {
             Classified::Wanted(object) => {

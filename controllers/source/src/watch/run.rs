@@ -1,4 +1,4 @@
-//! The loop around a session: opens streams, feeds events, hands over, waits.
+//! The I/O loop around a session: opens streams, feeds it events and delivers changes.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::metrics::{EventOutcome, Recovery, SessionEnd, WatchMetrics};
 use crate::settings::Settings;
 use crate::sink::{Handover, Sink};
 
-/// How often a watch that waits for its branch looks whether the branch takes changes in.
+/// How often a blocked watch checks whether the branch has paused intake.
 const INTAKE_CHECK: Duration = Duration::from_millis(250);
 /// How many changes of one watch may wait to be accepted. A disk is synced once for all of them.
 const MAX_IN_FLIGHT: usize = 64;
@@ -50,7 +50,7 @@ pub(crate) struct CollectionWatch<A> {
     pub(crate) clock: Clock,
     pub(crate) metrics: WatchMetrics,
     pub(crate) progress: Progress,
-    /// Somebody wants the state observed anew. Looked at only when no event is waiting to be read.
+    /// Signals a resync request. Checked only when no event is ready.
     pub(crate) resync: Arc<Notify>,
     pub(crate) cancel: CancellationToken,
 }
@@ -58,7 +58,7 @@ pub(crate) struct CollectionWatch<A> {
 /// Why a watch ended for good.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WatchEnd {
-    /// It was told to.
+    /// It was cancelled.
     Stopped,
     /// Its branch is gone.
     BranchGone,
@@ -91,15 +91,15 @@ enum Observation {
 /// Ends the connection when it is an error, and goes on when it is not.
 type Flow<T = ()> = Result<T, Ended>;
 
-/// The session, and what it handed over that is not accepted yet.
+/// The session, and what it delivered that is not accepted yet.
 struct Delivering {
     session: Session,
     on_their_way: FuturesOrdered<BoxFuture<'static, Handover>>,
-    /// Changes that wait for their author. The session counts them as handed over, so the cursor stays behind them.
+    /// Changes that wait for their author. The session counts them as delivered, so the cursor stays behind them.
     held: Held,
 }
 
-/// Where a watch is across its connections, beside what its session knows.
+/// The reconnection state of a watch, which its session does not track.
 #[derive(Debug)]
 struct Position {
     observation: Observation,
@@ -113,7 +113,7 @@ struct Position {
 }
 
 impl<A: CollectionApi> CollectionWatch<A> {
-    /// Watches until it is told to stop or its branch is gone.
+    /// Watches until cancelled or until its branch is gone.
     pub(crate) async fn run(self) -> WatchEnd {
         let mut handing = Delivering {
             session: Session::new(Arc::clone(&self.served)).wildcard_only(self.wildcard_only),
@@ -149,7 +149,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
     }
 
-    /// Draws the conclusions from the end of a connection, and says how long to wait before the next one.
+    /// Handles the end of a connection and returns the delay before the next one.
     fn settle(
         &self,
         session: &mut Session,
@@ -332,8 +332,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
     }
 
-    /// Reads the next event. What the stream still holds is read before a resync is looked at, because a
-    /// removal that was not read is no observed removal any more.
+    /// Reads the next event. Buffered events take priority over a resync, which would otherwise lose observed removals.
     async fn next(&self, stream: &mut EventStream, handing: &mut Delivering) -> Flow<WatchEvent> {
         let silence = self.settings.session_limit + SILENCE_MARGIN;
         loop {
@@ -414,7 +413,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         Ok(())
     }
 
-    /// Waits until everything that was held or handed over is accepted.
+    /// Waits until everything that was held or delivered is accepted.
     async fn all_accepted(&self, handing: &mut Delivering) -> Flow {
         while !handing.on_their_way.is_empty() || !handing.held.is_empty() {
             if let Err(ended) = self.advance(handing).await {
@@ -476,7 +475,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         if let Some(count) = set.left_out.get("cluster_generated") {
             tracing::info!(
                 git_target = %self.target, collection = %self.collection, count,
-                "left out cluster-generated objects on purpose"
+                "left out cluster-generated objects"
             );
         }
         let left_out = set.left_out;

@@ -1,8 +1,7 @@
-//! The machine behind one watch: what each event means, and from where a broken stream goes on.
+//! The state machine of a watch: interprets events and tracks where to resume.
 //!
-//! It knows no connection, no clock and no sink. The loop around it feeds it events in order and hands over
-//! what it answers; only when that was accepted does the session move on, so whatever is lost on the way is
-//! seen again.
+//! It has no connection, clock or sink. The loop feeds it events in order and delivers the results. The cursor advances
+//! only after a delivery is accepted, so anything lost in between is received again.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -37,7 +36,7 @@ pub(crate) enum Opening {
     Resume { resource_version: String },
 }
 
-/// What an event means.
+/// The result of processing an event.
 #[derive(Debug)]
 pub(crate) enum Step {
     /// It belongs to the initial events; so many objects have arrived.
@@ -54,7 +53,7 @@ pub(crate) enum Step {
     },
 }
 
-/// Why an event is no change.
+/// The reason why an event is skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Skip {
     /// The mirror has it already.
@@ -69,7 +68,7 @@ pub(crate) enum Skip {
     Bookmark,
 }
 
-/// What moves the session on once it is given back. At most one is out at any time.
+/// A token that advances the session when it is returned. At most one is outstanding.
 #[derive(Debug)]
 pub(crate) struct Receipt(Accepted);
 
@@ -95,10 +94,10 @@ pub(crate) struct Session {
     wildcard_only: bool,
     phase: Phase,
     memory: Memory,
-    /// Removals that were seen among the initial events, to be handed over behind the snapshot.
+    /// Removals that were seen among the initial events, to be delivered behind the snapshot.
     deferred: VecDeque<SeenRemoval>,
     receipt_is_out: bool,
-    /// How many changes are handed over and not accepted yet.
+    /// How many changes are delivered and not accepted yet.
     unaccepted: usize,
 }
 
@@ -108,7 +107,7 @@ enum Phase {
     Live {
         /// Everything up to here is accepted.
         cursor: String,
-        /// Everything up to here is handed over.
+        /// Everything up to here is delivered.
         reached: String,
     },
 }
@@ -135,7 +134,7 @@ impl Session {
         }
     }
 
-    /// Says how the next stream has to be opened.
+    /// Returns how the next stream must be opened.
     pub(crate) fn opening(&self) -> Opening {
         match &self.phase {
             Phase::Replaying(_) => Opening::Replay,
@@ -146,23 +145,23 @@ impl Session {
         }
     }
 
-    /// Notes that the stream ended. Initial events that were not complete are worth nothing.
+    /// Records the end of the stream and discards an incomplete replay.
     pub(crate) fn disconnected(&mut self) {
         if self.opening() == Opening::Replay {
             self.restart();
         }
     }
 
-    /// Goes back to a replay: the history is gone, or somebody wants the state observed anew. What was
-    /// accepted stays remembered until the new snapshot is.
+    /// Goes back to a replay: the history is gone, or somebody wants the state observed again. What was accepted stays
+    /// remembered until the new snapshot is.
     pub(crate) fn restart(&mut self) {
         self.phase = Phase::Replaying(Replay::default());
         self.deferred.clear();
     }
 
-    /// Says what an event means. Must not be called while a receipt is out.
+    /// Processes an event. Must not be called while a receipt is outstanding.
     pub(crate) fn on_event(&mut self, event: WatchEvent) -> Step {
-        debug_assert!(!self.receipt_is_out, "an event overtook a handover");
+        debug_assert!(!self.receipt_is_out, "an event was read while a receipt was outstanding");
         let step = match &mut self.phase {
             Phase::Replaying(replay) => match event {
                 WatchEvent::Added(value) | WatchEvent::Modified(value) => {
@@ -204,11 +203,11 @@ impl Session {
         step
     }
 
-    /// Returns the next change that has to be handed over before the next event is read.
+    /// Returns the next change that has to be delivered before the next event is read.
     pub(crate) fn next_deferred(&mut self) -> Option<(Change, Receipt)> {
         debug_assert!(
             !self.receipt_is_out,
-            "a deferred change overtook a handover"
+            "a deferred change was read while a receipt was outstanding"
         );
         if let Phase::Replaying(_) = self.phase {
             return None;
@@ -224,20 +223,20 @@ impl Session {
         Some((change, receipt))
     }
 
-    /// Moves past what was handed over and is accepted.
+    /// Moves past what was delivered and is accepted.
     pub(crate) fn accepted(&mut self, receipt: Receipt) {
         self.handed_over(receipt);
         self.accepted_one();
     }
 
-    /// Says that the oldest of what was handed over is accepted. The cursor follows once all of it is.
+    /// Records that the oldest delivery is accepted. The cursor advances once all deliveries are.
     pub(crate) fn accepted_one(&mut self) {
         self.unaccepted = self.unaccepted.saturating_sub(1);
         self.follow();
     }
 
-    /// Remembers what was handed over, so that the next event is compared with it. The cursor stays where it is until
-    /// it is accepted.
+    /// Remembers what was delivered, so that the next event is compared with it. The cursor stays where it is until it
+    /// is accepted.
     pub(crate) fn handed_over(&mut self, receipt: Receipt) {
         self.receipt_is_out = false;
         self.unaccepted += 1;

@@ -125,7 +125,7 @@ fn every_problem_is_told_in_one_run() {
     ]);
     let starts = [
         "--author-attribution-ttl: \"0s\" is not allowed; allowed: a duration above zero",
-        "--no-such-flag: not allowed as given; allowed: one of the names that --help lists",
+        "--no-such-flag: not accepted; expected a name listed by --help",
         "--redis-db: \"minus one\" is not allowed",
         "--health-probe-bind-address: \"8081\" is not allowed; allowed: 0 (off), :PORT",
         "--author-attribution-transport: \"carrier-pigeon\" is not allowed; allowed: redis, memory",

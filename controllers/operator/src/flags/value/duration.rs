@@ -9,7 +9,7 @@ use super::Disallowed;
 /// Reads a duration of zero or more. A bare `0` is legal, because it switches several features off.
 ///
 /// # Errors
-/// Returns what is legal when the text is no duration.
+/// Describes the valid values if the input is no duration.
 pub fn duration(text: &str) -> Result<Duration, Disallowed> {
     if text == "0" {
         return Ok(Duration::ZERO);
@@ -25,7 +25,7 @@ pub fn duration(text: &str) -> Result<Duration, Disallowed> {
 /// Reads a duration that is longer than zero.
 ///
 /// # Errors
-/// Returns what is legal when the text is no duration, or zero.
+/// Describes the valid values if the input is no duration, or zero.
 pub fn positive_duration(text: &str) -> Result<Duration, Disallowed> {
     match duration(text) {
         Ok(duration) if !duration.is_zero() => Ok(duration),

@@ -30,7 +30,7 @@ pub fn kube_provider_list(text: &str) -> Result<KubeProviderList, Disallowed> {
         Ok(KubeProviderList(keys))
     } else {
         Err(Disallowed::but(format!(
-            "exact NAMESPACE/NAME entries separated by commas, without wildcards, which is not so for {}",
+            "exact NAMESPACE/NAME entries separated by commas, without wildcards; invalid: {}",
             bad.join(", ")
         )))
     }
@@ -44,7 +44,7 @@ pub fn kube_provider_list(text: &str) -> Result<KubeProviderList, Disallowed> {
 pub fn sensitive_types(text: &str) -> Result<Sensitivity, Disallowed> {
     let disallowed = |bad: Vec<String>| {
         Disallowed::but(format!(
-            "RESOURCE or GROUP/RESOURCE entries separated by commas, which is not so for {}",
+            "RESOURCE or GROUP/RESOURCE entries separated by commas; invalid: {}",
             bad.join(", ")
         ))
     };
@@ -105,7 +105,7 @@ mod tests {
         assert!(
             refused
                 .allowed
-                .ends_with("not so for */local, team-a/*, local"),
+                .ends_with("invalid: */local, team-a/*, local"),
             "{refused}"
         );
     }
@@ -117,13 +117,13 @@ mod tests {
         assert!(sensitivity.is_sensitive(&TypeId::new("", "tokens")));
         let refused = sensitive_types("a/b/c,ok,/x").unwrap_err();
         assert!(
-            refused.allowed.ends_with("not so for a/b/c, /x"),
+            refused.allowed.ends_with("invalid: a/b/c, /x"),
             "{refused}"
         );
         let refused = sensitive_types("ConfigMap,apps/deployment").unwrap_err();
         assert!(
             refused.allowed.ends_with(
-                "not so for configmap (the resource is called configmaps), apps/deployment (the resource is called apps/deployments)"
+                "invalid: configmap (the resource is called configmaps), apps/deployment (the resource is called apps/deployments)"
             ),
             "{refused}"
         );

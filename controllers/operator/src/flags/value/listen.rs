@@ -35,7 +35,7 @@ impl fmt::Display for ListenAddress {
 /// Reads `0` or nothing (off), `:PORT` (every interface) or `HOST:PORT`.
 ///
 /// # Errors
-/// Returns what is legal when the text has another form.
+/// Describes the valid values if the input has another form.
 pub fn listen(text: &str) -> Result<Listen, Disallowed> {
     let text = text.trim();
     if text.is_empty() || text == "0" {

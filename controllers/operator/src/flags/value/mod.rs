@@ -1,7 +1,7 @@
-//! Readers of single flag values, in the spelling that Go programs and Kubernetes use.
+//! Parsers for flag values in Go and Kubernetes syntax.
 //!
-//! Each reader takes text and returns the value or a [`Disallowed`] that says what would be legal. Nothing
-//! here knows which flag it reads for; rules that join several flags are in [`super::check`].
+//! Each returns the value or a [`Disallowed`] that describes the valid input. Parsers do not know their flag;
+//! combinations of flags are validated in [`super::check`].
 
 mod duration;
 mod list;
@@ -18,11 +18,11 @@ pub use word::{
     redis_key_prefix, service_reference, trimmed,
 };
 
-/// Says what a flag would have accepted. The value itself is reported by the caller, who knows the flag.
+/// A description of the values that a flag accepts. The caller reports the flag and the rejected value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{allowed}")]
 pub struct Disallowed {
-    /// What is legal, as the end of the sentence "allowed: ...".
+    /// The valid values, as the end of the sentence "allowed: ...".
     pub allowed: String,
 }
 

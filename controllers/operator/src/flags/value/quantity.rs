@@ -16,7 +16,7 @@ impl ByteSize {
 /// Reads a Kubernetes quantity such as `8Mi`, `1.5G`, `500k` or `2e6` and rounds it up to whole bytes.
 ///
 /// # Errors
-/// Returns what is legal when the text is no quantity, is not above zero, or is beyond 64 bits.
+/// Describes the valid values if the input is no quantity, is not above zero, or is beyond 64 bits.
 pub fn byte_size(text: &str) -> Result<ByteSize, Disallowed> {
     match bytes(text) {
         Some(bytes) if bytes > 0 => Ok(ByteSize(bytes)),

@@ -7,7 +7,7 @@ use super::Disallowed;
 /// Reads a boolean in any spelling that Go's flag package reads.
 ///
 /// # Errors
-/// Returns what is legal when the text is no boolean.
+/// Describes the valid values if the input is no boolean.
 pub fn go_bool(text: &str) -> Result<bool, Disallowed> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
@@ -19,7 +19,7 @@ pub fn go_bool(text: &str) -> Result<bool, Disallowed> {
 /// Reads a whole number above zero.
 ///
 /// # Errors
-/// Returns what is legal when the text is no such number.
+/// Describes the valid values if the input is no such number.
 pub fn positive_count(text: &str) -> Result<u32, Disallowed> {
     match text.parse::<u32>() {
         Ok(count) if count > 0 => Ok(count),
@@ -33,7 +33,7 @@ pub fn positive_count(text: &str) -> Result<u32, Disallowed> {
 /// Reads the number of a logical Redis database.
 ///
 /// # Errors
-/// Returns what is legal when the text is no such number.
+/// Describes the valid values if the input is no such number.
 pub fn database_number(text: &str) -> Result<u16, Disallowed> {
     let number = text.parse();
     number.map_err(|_| Disallowed::but("the number of a database, such as 0"))
@@ -50,7 +50,7 @@ pub fn trimmed(text: &str) -> Result<String, Disallowed> {
 /// Reads the name of an object, or nothing.
 ///
 /// # Errors
-/// Returns what is legal when the text cannot name an object.
+/// Describes the valid values if the input cannot name an object.
 pub fn name_or_empty(text: &str) -> Result<String, Disallowed> {
     if text.is_empty() || ObjectName::new(text).is_ok() {
         Ok(text.to_owned())
@@ -62,7 +62,7 @@ pub fn name_or_empty(text: &str) -> Result<String, Disallowed> {
 /// Reads `HOST:PORT`, or nothing for "no Redis".
 ///
 /// # Errors
-/// Returns what is legal when the text has another form; a credential belongs in the environment.
+/// Describes the valid values if the input has another form; a credential belongs in the environment.
 pub fn redis_address(text: &str) -> Result<String, Disallowed> {
     let text = text.trim();
     let port = text
@@ -105,7 +105,7 @@ pub struct ServiceReference {
 /// Reads `NAMESPACE/NAME` with an optional `:PORT`, which is 443 otherwise.
 ///
 /// # Errors
-/// Returns what is legal when the text has another form.
+/// Describes the valid values if the input has another form.
 pub fn service_reference(text: &str) -> Result<ServiceReference, Disallowed> {
     parse_service(text).ok_or_else(|| Disallowed::but("NAMESPACE/NAME or NAMESPACE/NAME:PORT"))
 }

@@ -28,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::twins::twin::{Tree, Twin, read_tree};
 
-/// What the operator brings into a new folder and `plan` does not (D57).
+/// What the operator brings into a new folder and `plan` does not.
 const BOOTSTRAP: [&str; 3] = ["README.md", ".gittargetignore", ".sops.yaml"];
 
 /// A Git server, and branch writers that push to it.
