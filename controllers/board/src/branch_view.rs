@@ -1,4 +1,4 @@
-//! What a branch actor says about its branch and about each target on it.
+//! The published state of a branch writer and of each target on its branch.
 
 use std::collections::BTreeMap;
 
@@ -8,23 +8,20 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-/// Everything that readers may know about one branch. Times are wall-clock milliseconds since 1970.
+/// Published state of one branch. Times are wall-clock milliseconds since 1970.
 #[derive(Debug, Clone, PartialEq)]
 pub struct BranchView {
-    /// The `GitBranch` that the actor writes for.
+    /// The `GitBranch` that this writer serves.
     pub key: GitBranchKey,
-    /// The repository.
     pub repository: RepositoryId,
-    /// The branch.
     pub branch: BranchName,
-    /// Where the branch is on the remote, once anything has looked.
+    /// The branch's position on the remote; `None` until the remote has been read.
     pub base: Option<BaseView>,
-    /// The newest commit of somebody else that was noticed on the branch: what our commits have built on since, or will.
-    /// Whoever applies the branch has to have asked for it.
+    /// The newest external commit seen on the branch. Our later commits build on it, so an applier must have requested
+    /// it.
     pub foreign: Option<CommitId>,
-    /// The open commit window.
     pub window: Option<WindowView>,
-    /// Writes that are decided and not yet published, oldest first.
+    /// Planned writes that are not published yet, oldest first.
     pub pending: Vec<PendingView>,
     /// Changes that are accepted and not yet in a window or a pending write.
     pub queued: usize,
@@ -32,50 +29,48 @@ pub struct BranchView {
     pub buffered_bytes: usize,
     /// Whether publishing works.
     pub publication: Publication,
-    /// Whether changes are taken in.
+    /// Whether new changes are accepted.
     pub intake: IntakeState,
     /// Whether accepted changes are kept on the disk until they are settled.
     pub journal: JournalState,
     /// The last push that the server accepted.
     pub last_push: Option<PushView>,
-    /// The targets on the branch.
     pub targets: BTreeMap<TargetKey, TargetView>,
 }
 
 impl BranchView {
-    /// Tells people of a wait for a turn. The moment that it began is given as a text.
+    /// Formats the message for a branch that is queued at the host limiter. `since` is a formatted time.
     pub fn queued_for_host(&self, since: &str) -> String {
         let host = self.repository.host();
-        format!("waits since {since} for a turn at {host}: other branches speak with that host")
+        format!("queued since {since}: concurrency limit for {host} reached")
     }
 }
 
-/// Where the branch is on the remote.
+/// The branch's last confirmed position on the remote.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BaseView {
     /// The tip, or `None` while the branch is not on the remote.
     pub commit: Option<CommitId>,
-    /// When that was proved.
+    /// When the position was confirmed.
     pub proved_at: Millis,
-    /// What proved it.
+    /// How the position was confirmed.
     pub proved_by: ProvedBy,
-    /// What the branch would be created from, while it is not on the remote.
+    /// The parent branch, while the branch does not exist on the remote.
     pub parent: Option<ParentView>,
 }
 
-/// What proved where a branch is.
+/// The operation that confirmed a branch's position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProvedBy {
-    /// The server accepted an update of ours.
+    /// The server accepted our push.
     Push,
-    /// The actor looked.
+    /// The remote's refs were read.
     Fetch,
 }
 
-/// What a branch that does not exist yet would be created from.
+/// The parent from which a missing branch would be created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParentView {
-    /// Whether the parent is there.
     pub state: ParentState,
     /// The parent's name, when one is known.
     pub branch: Option<BranchName>,
@@ -83,7 +78,7 @@ pub struct ParentView {
     pub commit: Option<CommitId>,
 }
 
-/// Whether the parent of a branch is there.
+/// Whether the parent branch exists on the remote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ParentState {
     /// The first commit builds on the parent's tip.
@@ -97,11 +92,9 @@ pub enum ParentState {
 /// The open commit window.
 #[derive(Debug, Clone, PartialEq)]
 pub struct WindowView {
-    /// Whose changes it collects.
     pub author: Author,
-    /// The target that it collects for.
     pub target: TargetKey,
-    /// How many objects it holds.
+    /// Number of objects in the window.
     pub entries: usize,
     /// When it was opened.
     pub opened_at: Millis,
@@ -109,50 +102,48 @@ pub struct WindowView {
     pub closes_at: Millis,
 }
 
-/// One write that is decided and not yet published.
+/// A planned write that is not published yet.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PendingView {
     /// The target whose folder it changes.
     pub target: TargetKey,
-    /// How many objects it holds.
+    /// Number of objects in the write.
     pub objects: usize,
-    /// Since when it waits.
+    /// When the write began to wait.
     pub since: Millis,
 }
 
 /// Whether publishing works.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Publication {
-    /// Nothing stands in the way.
+    /// No error.
     Healthy,
-    /// Other branches speak with the same host, and this one has waited for its turn for a while.
+    /// The branch has been queued at the host's concurrency limit for long enough to report it.
     Waiting {
-        /// Since when.
         since: Millis,
     },
-    /// The remote did not take or answer the last attempt. Nothing is lost; it is tried again.
+    /// The last attempt failed. The writes are kept and retried.
     Failing {
-        /// When the trouble began.
+        /// Time of the first failure.
         since: Millis,
-        /// What kind of trouble.
         fault: PublicationErrorKind,
-        /// What happened, safe to show.
+        /// Error message, safe to show to users.
         message: String,
         /// How many attempts failed.
         attempts: u32,
-        /// When the next one is made.
+        /// Time of the next attempt.
         retry_at: Millis,
     },
 }
 
-/// Why publishing does not work.
+/// Cause of a publication failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PublicationErrorKind {
-    /// The server could not be reached, or did not answer as one.
+    /// The server is unreachable or did not respond as a Git server.
     Unreachable,
     /// The server did not accept the credential.
     Credential,
-    /// The server opened the session and refused the branch (D35).
+    /// The server opened the session but refused the push to the branch.
     PushRefused,
     /// Neither the branch nor its parent is on the remote.
     ParentMissing,
@@ -160,13 +151,13 @@ pub enum PublicationErrorKind {
     Contended,
     /// The local store failed.
     Store,
-    /// Commits are to be signed, and the key cannot be used.
+    /// Signing is configured but the key is unusable.
     Signing,
     /// The process cannot be sure that it still holds the leader election Lease.
     NotLeader,
 }
 
-/// Whether changes are taken in.
+/// Whether the branch accepts new changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IntakeState {
     /// Changes are accepted.
@@ -178,20 +169,20 @@ pub enum IntakeState {
 /// Whether accepted changes are kept on the disk until they are settled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum JournalState {
-    /// No journal is kept.
+    /// The journal is disabled.
     Off,
-    /// Every accepted change is in it.
+    /// Every accepted change is journaled.
     Healthy,
-    /// What an earlier writer left in it has not been read for a while, and nothing is written before it is.
+    /// Reading the previous writer's journal is taking too long; writes are blocked until it finishes.
     Unread {
-        /// When people were told.
+        /// When this was first reported.
         since: Millis,
     },
-    /// It cannot be written; changes are mirrored without it.
+    /// The journal cannot be written; changes are mirrored without it.
     Failing {
-        /// When the trouble began.
+        /// Time of the first failure.
         since: Millis,
-        /// What happened, and what to do.
+        /// The error and its remedy.
         message: String,
     },
 }
@@ -205,34 +196,33 @@ pub struct PushView {
     pub at: Millis,
 }
 
-/// What the branch actor knows about one target.
+/// Published state of one target.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct TargetView {
     /// Whether the folder can be written.
     pub folder: FolderState,
-    /// Which kustomization governs the folder, once a look found out.
+    /// The kustomization that governs the folder; `None` before the first scan.
     pub layout: Option<LayoutView>,
     /// Encrypted files whose recipients are outdated, if there are any.
     pub stale_recipients: Option<StaleRecipients>,
-    /// Objects that could not be written and still cannot, with the reason of each.
+    /// Current refusals of individual objects.
     pub refused: Vec<Refusal>,
-    /// How far the first snapshot of each collection has come.
+    /// Progress of each collection's first snapshot.
     pub collections: BTreeMap<Collection, CollectionProgress>,
-    /// What the prune mode kept, once a snapshot was decided.
+    /// Documents retained by the prune mode; `None` until a snapshot has been planned.
     pub retention: Option<Retention>,
     /// The last published commit that changed the folder.
     pub last_commit: Option<CommitId>,
     /// Objects that are accepted for the folder and not yet published.
     pub pending_objects: usize,
-    /// Collections of which changes were refused or held back that may be writable now: each needs a fresh
-    /// snapshot to find out.
+    /// Collections with refused or dropped changes that may be writable now. Each needs a fresh snapshot.
     pub resync_needed: Vec<Collection>,
 }
 
 /// Whether a folder can be written.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub enum FolderState {
-    /// Nothing has looked yet.
+    /// The folder has not been scanned yet.
     #[default]
     NotChecked,
     /// The folder was accepted.
@@ -244,32 +234,31 @@ pub enum FolderState {
 /// Which kustomization governs a folder, and since when.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LayoutView {
-    /// What looks have found since then.
+    /// The layout found by every scan since the last change.
     pub layout: Layout,
     /// The commit in which it was found first; `None` while the branch has none.
     pub commit: Option<CommitId>,
-    /// When the actor saw it change into this; `None` where its first look found it so, which says nothing
-    /// about how long it has been.
+    /// When the layout changed; `None` if the first scan found it, in which case its age is unknown.
     pub changed_at: Option<Millis>,
 }
 
-/// How far the first snapshot of a collection has come.
+/// Progress of a collection's first snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CollectionProgress {
-    /// The snapshot is accepted and waits to be decided.
+    /// The snapshot is accepted and waits to be planned.
     Queued,
-    /// The snapshot is decided; its commit waits to be published.
+    /// The snapshot is planned; its commit waits to be published.
     Decided,
     /// The snapshot's outcome is on the remote, or it changed nothing.
     Published,
 }
 
-/// What the prune mode kept.
+/// Documents of deleted objects that the prune mode retained.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Retention {
     /// The mode that was in force: `Never`, `OnEvent` or `Always`.
     pub mode: String,
-    /// Documents that a converged mirror would not hold, by type.
+    /// Number of retained documents by type.
     pub by_type: BTreeMap<String, u64>,
     /// When count or mode last changed.
     pub changed_at: Millis,
@@ -287,17 +276,16 @@ impl Retention {
     }
 }
 
-/// Encrypted files with other recipients than their creation rule or, without one, the target names.
+/// Encrypted files whose recipients differ from their creation rule's or, without a rule, the target's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StaleRecipients {
-    /// How many there are.
     pub files: usize,
     /// The first one by path.
     pub first: model::RepoPath,
 }
 
 impl TargetView {
-    /// Says whether the first snapshot of each of these collections is on the remote.
+    /// Returns whether the first snapshot of each of these collections is on the remote.
     pub fn first_replay_published<'a>(
         &self,
         mut wanted: impl Iterator<Item = &'a Collection>,

@@ -1,4 +1,4 @@
-//! Who publishes at the moment.
+//! The directory of running actors.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use crate::branch_view::BranchView;
 use crate::publish::Reader;
 use crate::source_view::SourceView;
 
-/// One branch actor that is running.
+/// A running branch writer.
 #[derive(Debug, Clone)]
 pub struct BranchEntry {
-    /// The incarnation of the `GitBranch`.
+    /// UID of the `GitBranch`.
     pub uid: Uid,
     /// When the `GitBranch` was created, in wall-clock milliseconds since 1970.
     pub created_at: Millis,
@@ -24,34 +24,30 @@ pub struct BranchEntry {
     pub repository: RepositoryId,
     /// The branch that it writes.
     pub branch: BranchName,
-    /// What it last published.
     pub view: Reader<BranchView>,
 }
 
-/// One source actor that is running.
+/// A running source actor.
 #[derive(Debug, Clone)]
 pub struct SourceEntry {
-    /// What it last published.
     pub view: Reader<SourceView>,
 }
 
-/// Every actor that is running, by the object that it works for.
+/// All running actors, keyed by the object that each serves.
 #[derive(Debug, Clone, Default)]
 pub struct Directory {
-    /// Branch actors.
     pub branches: BTreeMap<GitBranchKey, BranchEntry>,
-    /// Source actors.
     pub sources: BTreeMap<KubeProviderKey, SourceEntry>,
 }
 
-/// The side of the directory that the fleet writes.
+/// Write side of the directory, owned by the fleet.
 #[derive(Debug)]
 pub struct DirectoryWriter {
     current: Arc<ArcSwap<Directory>>,
     revision: watch::Sender<u64>,
 }
 
-/// The side of the directory that everybody may read.
+/// Read side of the directory.
 #[derive(Debug, Clone)]
 pub struct DirectoryReader {
     current: Arc<ArcSwap<Directory>>,
@@ -59,7 +55,7 @@ pub struct DirectoryReader {
 }
 
 impl DirectoryWriter {
-    /// Starts with nobody.
+    /// Creates an empty directory.
     pub fn new() -> Self {
         Self {
             current: Arc::default(),
@@ -67,13 +63,12 @@ impl DirectoryWriter {
         }
     }
 
-    /// Replaces the directory and wakes those who wait for a change.
+    /// Replaces the directory and wakes waiting readers.
     pub fn set(&self, directory: Directory) {
         self.current.store(Arc::new(directory));
         self.revision.send_modify(|revision| *revision += 1);
     }
 
-    /// Returns a new reader.
     pub fn reader(&self) -> DirectoryReader {
         DirectoryReader {
             current: Arc::clone(&self.current),
@@ -94,7 +89,7 @@ impl DirectoryReader {
         self.current.load_full()
     }
 
-    /// Waits until an actor comes or goes. Returns `false` once the writer is gone.
+    /// Waits until an actor is added or removed. Returns `false` once the writer is dropped.
     pub async fn changed(&mut self) -> bool {
         self.revision.changed().await.is_ok()
     }

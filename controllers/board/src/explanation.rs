@@ -1,40 +1,39 @@
-//! The details of refusals. Unlike a [`Refusal`] they hold values of objects, so they are for the views
-//! alone and cannot be printed with `Debug`. They never hold a value of a sensitive object.
+//! Details of refusals. Unlike a [`Refusal`] they contain object values, so only the views use them and they cannot be
+//! printed with `Debug`. They never contain values of sensitive objects.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{CommitId, Millis, Refusal, RepoPath, ResourceId};
 
-/// How many refusals of one target are explained and shown.
+/// Maximum number of explained refusals per target.
 pub const MAX_EXPLAINED: usize = 200;
 
-/// The recent explanations for one target. Some may be for refusals that no longer stand.
+/// Recent explanations for one target. Some may belong to refusals that are already resolved.
 #[derive(Clone, Default)]
 pub struct Explanations {
     /// For the issues of the folder.
     pub issues: Vec<Arc<Explanation>>,
     /// For refused objects.
     pub objects: BTreeMap<ResourceId, Arc<Explanation>>,
-    /// Those that recent plans ended or replaced, newest first. A branch's view lists a refusal until
-    /// the cycle is over, and until then it keeps its details.
+    /// Explanations that recent plans resolved or replaced, newest first. The branch view lists a refusal until the
+    /// cycle ends, so its details are kept until then.
     pub ended: Vec<Arc<Explanation>>,
 }
 
 /// A refusal with its details.
 #[derive(Clone, PartialEq)]
 pub struct Explanation {
-    /// The refusal.
     pub refusal: Refusal,
     /// The commit that it was last refused on.
     pub commit: Option<CommitId>,
     /// When it was first refused, in wall-clock milliseconds since 1970.
     pub since: Option<Millis>,
-    /// The fields that it is about.
+    /// The fields that differ.
     pub differences: Vec<Difference>,
-    /// What gives the first of them its value.
+    /// The supplier of the first differing field.
     pub supplier: Option<Supplier>,
-    /// A change that ends it.
+    /// A change that resolves the refusal.
     pub fix: Option<Fix>,
 }
 
@@ -56,7 +55,7 @@ pub struct Difference {
 /// The line that supplies a value.
 #[derive(Clone, PartialEq)]
 pub struct Supplier {
-    /// What it is, such as `document`.
+    /// The kind of supplier, such as `document`.
     pub kind: &'static str,
     /// Its file.
     pub file: RepoPath,
@@ -103,7 +102,7 @@ impl Explanations {
             .or_else(|| ended.find(|one| one.refusal == *refusal))
     }
 
-    /// Finds it only if no later plan has ended the refusal.
+    /// Finds the explanation, unless a later plan has resolved the refusal.
     pub fn current(&self, refusal: &Refusal) -> Option<&Explanation> {
         let of_object = refusal.object.as_ref().and_then(|id| self.objects.get(id));
         let mut candidates = of_object.into_iter().chain(&self.issues);

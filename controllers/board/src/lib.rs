@@ -1,13 +1,11 @@
-//! The notice board: what each actor last published.
+//! The board: the state that each actor last published.
 //!
-//! An actor owns its state and publishes immutable values; everybody else reads the last one and can never
-//! reach the actor through it. Read [`publish`] first (one writer, many readers, wake-ups mean change), then
-//! [`directory`] (who publishes at the moment) and the views themselves: [`branch_view`] and
-//! [`source_view`].
+//! An actor owns its state and publishes immutable values. Readers see the latest value and cannot reach the actor
+//! through it. [`publish`] is the single-writer channel, [`directory`] lists the running actors, and [`branch_view`]
+//! and [`source_view`] are the published values.
 //!
-//! [`metrics`] is here for the same reason: what an actor counts is read by others without reaching the
-//! actor, and a gauge about an actor is read from its view at the moment of a scrape. Every crate that
-//! counts something lies above this one.
+//! [`metrics`] lives here because metrics are also read without reaching the actor: gauges are computed from the views
+//! at scrape time. Every crate that records metrics depends on this one.
 
 pub mod branch_view;
 pub mod directory;

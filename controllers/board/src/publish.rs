@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-/// The writing side. Dropping it tells the readers that nothing more will come.
+/// The writing side. Dropping it signals to readers that no more values will come.
 #[derive(Debug)]
 pub struct Publisher<T> {
     sender: watch::Sender<Arc<T>>,
@@ -17,7 +17,6 @@ pub struct Reader<T> {
 }
 
 impl<T: PartialEq> Publisher<T> {
-    /// Starts with a first value.
     pub fn new(first: T) -> Self {
         Self {
             sender: watch::Sender::new(Arc::new(first)),
@@ -36,7 +35,6 @@ impl<T: PartialEq> Publisher<T> {
         })
     }
 
-    /// Returns a new reader.
     pub fn reader(&self) -> Reader<T> {
         Reader {
             receiver: self.sender.subscribe(),
@@ -45,18 +43,17 @@ impl<T: PartialEq> Publisher<T> {
 }
 
 impl<T> Reader<T> {
-    /// Returns the last value and lets go at once, because holding on would block the publisher.
+    /// Returns the latest value without keeping a borrow, which would block the publisher.
     pub fn now(&self) -> Arc<T> {
         self.receiver.borrow().clone()
     }
 
-    /// Waits until a value is published that this reader has not been told about. Returns `false` once the
-    /// publisher is gone.
+    /// Waits for a value that this reader has not seen. Returns `false` once the publisher is dropped.
     pub async fn changed(&mut self) -> bool {
         self.receiver.changed().await.is_ok()
     }
 
-    /// Says whether the publisher still exists.
+    /// Returns whether the publisher still exists.
     pub fn is_live(&self) -> bool {
         self.receiver.has_changed().is_ok()
     }

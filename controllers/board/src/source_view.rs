@@ -1,44 +1,43 @@
-//! What a source actor says about its cluster and about each target that mirrors from it.
+//! The published state of a source cluster and of each target that mirrors it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Collection, Millis, RuleKey, ServedType, TargetKey};
 
-/// Everything that readers may know about one source cluster. Times are wall-clock milliseconds since 1970.
+/// Published state of one source cluster. Times are wall-clock milliseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct SourceView {
-    /// Whether the cluster answers.
+    /// Health of the cluster's API.
     pub api: ApiHealth,
     /// The targets that mirror from it.
     pub targets: BTreeMap<TargetKey, TargetStreams>,
 }
 
-/// Whether a cluster answers.
+/// Health of a cluster's API.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub enum ApiHealth {
-    /// Nothing was asked yet.
+    /// Discovery has not run yet.
     #[default]
     AwaitingDiscovery,
-    /// Discovery answered.
+    /// Discovery succeeded.
     Reachable {
-        /// How many types can be followed.
+        /// Number of types that can be watched.
         followable_types: usize,
     },
-    /// Discovery did not answer.
+    /// Discovery failed.
     Unreachable {
-        /// Since when.
         since: Millis,
-        /// What happened, safe to show.
+        /// Error message, safe to show to users.
         message: String,
     },
-    /// The cluster does not know the credential.
+    /// The cluster rejected the credential.
     AuthenticationFailed {
-        /// What happened, safe to show.
+        /// Error message, safe to show to users.
         message: String,
     },
-    /// The credential may not read what it must.
+    /// The credential lacks a required permission.
     AccessDenied {
-        /// What happened, safe to show.
+        /// Error message, safe to show to users.
         message: String,
     },
 }
@@ -46,68 +45,65 @@ pub enum ApiHealth {
 /// The streams that feed one target.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct TargetStreams {
-    /// Which declaration of the target this answers; readers compare it with what they declared.
+    /// Generation of the target declaration that this state reflects. Readers compare it with the one they declared.
     pub generation: u64,
     /// One stream for each collection of the plan.
     pub streams: BTreeMap<Collection, StreamView>,
     /// The version that each collection is read in.
     pub served: BTreeMap<Collection, ServedType>,
-    /// The collections that only a wildcard selects, which leaves out more of their objects.
+    /// Collections selected only by a wildcard, for which more objects are left out.
     pub wildcard_only: BTreeSet<Collection>,
-    /// What each rule resolved to.
+    /// The resolution of each rule.
     pub rules: BTreeMap<RuleKey, RuleResolution>,
 }
 
-/// One stream.
+/// Published state of one watch stream.
 #[derive(Debug, Clone, PartialEq)]
 pub struct StreamView {
-    /// What the stream is doing.
     pub state: StreamState,
     /// Objects that were left out on purpose in the last snapshot, by reason.
     pub left_out: BTreeMap<String, u64>,
 }
 
-/// What a stream is doing.
+/// Lifecycle state of a stream.
 #[derive(Debug, Clone, PartialEq)]
 pub enum StreamState {
-    /// The plan holds the stream and it has not started.
+    /// The stream is planned but has not started.
     Pending,
     /// The initial events are being read.
     Replaying {
         /// How many objects have arrived.
         received: usize,
     },
-    /// The snapshot was handed over and live events follow.
+    /// The snapshot was delivered and live events follow.
     Streaming,
-    /// The stream cannot run; it is tried again.
+    /// The stream cannot run and is being retried.
     Blocked {
         /// `WatchError`, `WatchNotPermitted` or `BranchIntakePaused`.
         reason: String,
-        /// What happened, safe to show.
+        /// Error message, safe to show to users.
         message: String,
-        /// Since when.
         since: Millis,
     },
 }
 
-/// What one rule resolved to.
+/// Result of resolving one rule against the cluster's types.
 #[derive(Debug, Clone, PartialEq)]
 pub enum RuleResolution {
     /// The collections that the rule selects; may be none.
     Resolved {
-        /// The collections.
         collections: Vec<Collection>,
         /// Names that select nothing, each with the reason.
         unresolved: Vec<String>,
     },
     /// The rule overlaps an older one, so nothing of it is watched.
     Overlaps {
-        /// Both rules and both scopes, for a person.
+        /// Message that names both rules and both scopes.
         message: String,
     },
     /// A ClusterWatchRule selects a type that its grants do not include, so nothing of it is watched.
     NotAllowed {
-        /// The grants and the type, for a person.
+        /// Message that names the grants and the type.
         message: String,
     },
 }

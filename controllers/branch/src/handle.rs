@@ -1,4 +1,4 @@
-//! How everybody else talks to the branch writer.
+//! The handle for sending messages to a branch writer.
 
 use std::sync::Arc;
 
@@ -10,17 +10,17 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use crate::message::BranchMessage;
 use crate::shell::Clock;
 
-/// How many payload messages may wait.
+/// Maximum number of queued payload messages.
 pub(crate) const PAYLOAD_CAPACITY: usize = 128;
-/// How many places are kept free for messages that must never wait for payload.
+/// Inbox slots reserved for messages that must never wait behind payload.
 pub(crate) const LIFECYCLE_CAPACITY: usize = 32;
 
 /// The branch writer is gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the branch writer has ended")]
+#[error("the branch writer has stopped")]
 pub struct Closed;
 
-/// Talks to one branch writer. Cloning is cheap.
+/// Sends messages to one branch writer. Cloning is cheap.
 #[derive(Clone)]
 pub struct BranchHandle {
     pub(crate) inbox: mpsc::Sender<Envelope>,
@@ -30,17 +30,16 @@ pub struct BranchHandle {
     pub(crate) clock: Arc<dyn Clock>,
 }
 
-/// A message on its way, with the room that it takes up.
+/// A queued message and its inbox permit.
 pub(crate) struct Envelope {
     pub(crate) arrived: model::Now,
     pub(crate) letter: InboxItem,
-    /// Told once the letter is in the machine, and a change in the journal as well.
+    /// Signalled once the state machine has the message and, for a change, the journal has it too.
     pub(crate) taken: Option<oneshot::Sender<()>>,
-    /// Given back when the letter is in the machine.
+    /// Released once the state machine has the message.
     pub(crate) room: Option<OwnedSemaphorePermit>,
 }
 
-/// What an envelope holds.
 pub(crate) enum InboxItem {
     /// A change, which gets its number when it is taken.
     Delivery(Box<Delivery>),
@@ -48,26 +47,25 @@ pub(crate) enum InboxItem {
     Save(Arc<Save>),
     /// A message for the machine.
     Message(BranchMessage),
-    /// A new way to reach the remote, for the shell: it holds credentials, which the machine never sees.
+    /// A replacement remote. It contains credentials, so it goes to the shell and never to the state machine.
     Remote(Box<dyn repository::Remote>),
 }
 
 impl BranchHandle {
-    /// Hands over one change. Waits while the branch takes nothing in and while the inbox is full; once it
-    /// returns, the change is in the journal and in the machine. A future that is dropped meanwhile leaves open
-    /// whether it is.
+    /// Delivers one change. Waits while intake is paused or the inbox is full. On return, the change is in the journal
+    /// and the state machine. If the future is dropped early, the change may or may not be accepted.
     ///
     /// # Errors
-    /// Returns [`Closed`] when the branch writer has ended.
+    /// Returns [`Closed`] when the branch writer has stopped.
     pub async fn offer(&self, delivery: Delivery) -> Result<(), Closed> {
         self.enqueue(delivery).await?.await
     }
 
-    /// Hands over one change in the manner of [`offer`](Self::offer), and returns as soon as its place in the order is
-    /// fixed. The change is accepted when the future that it returns is done.
+    /// Like [`offer`](Self::offer), but returns as soon as the change's position in the order is fixed. The change is
+    /// accepted when the returned future completes.
     ///
     /// # Errors
-    /// Returns [`Closed`] when the branch writer has ended.
+    /// Returns [`Closed`] when the branch writer has stopped.
     pub async fn enqueue(
         &self,
         delivery: Delivery,
@@ -75,19 +73,19 @@ impl BranchHandle {
         self.payload(InboxItem::Delivery(Box::new(delivery))).await
     }
 
-    /// Hands over the complete set of a collection, in the manner of [`offer`](Self::offer).
+    /// Delivers a snapshot of a collection, waiting like [`offer`](Self::offer).
     ///
     /// # Errors
-    /// Returns [`Closed`] when the branch writer has ended.
+    /// Returns [`Closed`] when the branch writer has stopped.
     pub async fn snapshot(&self, snapshot: Snapshot) -> Result<(), Closed> {
         let message = BranchMessage::Snapshot(Box::new(snapshot));
         self.payload(InboxItem::Message(message)).await?.await
     }
 
-    /// Tells the branch writer something that carries no content. Never waits for payload.
+    /// Sends a message without object content. Never waits behind payload.
     ///
     /// # Errors
-    /// Returns [`Closed`] when the branch writer has ended.
+    /// Returns [`Closed`] when the branch writer has stopped.
     pub async fn notify(&self, message: BranchMessage) -> Result<(), Closed> {
         debug_assert!(
             !message.is_payload(),
@@ -96,15 +94,15 @@ impl BranchHandle {
         self.send(InboxItem::Message(message), None, None).await
     }
 
-    /// Hands over a save. [`saves`](Self::saves) shows what becomes of it.
+    /// Submits a save. [`saves`](Self::saves) reports its progress.
     ///
     /// # Errors
-    /// Returns [`Closed`] when the branch writer has ended.
+    /// Returns [`Closed`] when the branch writer has stopped.
     pub async fn save(&self, save: Save) -> Result<(), Closed> {
         self.send(InboxItem::Save(Arc::new(save)), None, None).await
     }
 
-    /// Returns the status of every save. The last one can still be read after the branch writer has ended.
+    /// Returns the status of every save. The last one can still be read after the branch writer has stopped.
     pub fn saves(&self) -> Reader<SaveStatuses> {
         self.saves.clone()
     }
@@ -112,20 +110,20 @@ impl BranchHandle {
     /// Drops a finished save once its outcome has been reported.
     ///
     /// # Errors
-    /// Returns [`Closed`] when the branch writer has ended.
+    /// Returns [`Closed`] when the branch writer has stopped.
     pub async fn forget_save(&self, uid: Uid) -> Result<(), Closed> {
         self.notify(BranchMessage::ForgetSave(uid)).await
     }
 
-    /// Replaces the way to the remote, after a credential changed; the next cycle uses it.
+    /// Replaces the remote after a credential change; the next cycle uses it.
     ///
     /// # Errors
-    /// Returns [`Closed`] when the branch writer has ended.
+    /// Returns [`Closed`] when the branch writer has stopped.
     pub async fn use_remote(&self, remote: Box<dyn repository::Remote>) -> Result<(), Closed> {
         self.send(InboxItem::Remote(remote), None, None).await
     }
 
-    /// Says whether the branch takes nothing in at the moment.
+    /// Returns whether the branch takes nothing in at the moment.
     pub fn intake_paused(&self) -> bool {
         *self.intake.borrow() == IntakeState::Paused
     }

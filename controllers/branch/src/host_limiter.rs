@@ -1,9 +1,8 @@
-//! How many conversations with one Git host go on at the same time.
+//! Limits the number of concurrent sessions with each Git host.
 //!
-//! Each conversation takes a thread, and a program at the host. Those of one host wait for each other, so that many
-//! branches that have something to say at the same moment need neither of both without bound; those of another host do not,
-//! so that one that stops answering holds up nobody else. A conversation that takes long goes on without its turn, so that
-//! the others of its host wait no longer than that for it.
+//! Each session uses a thread here and a process on the host, so the sessions with one host are queued to bound both.
+//! Hosts are limited independently, so an unresponsive host does not block the others. A long session gives up its
+//! permit and continues, which bounds how long it can delay the queue.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -14,11 +13,11 @@ use std::time::Duration;
 use model::RepositoryId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// How long a conversation usually has its turn at most: longer than any exchange about a small change, and short enough
+/// Default maximum time that a session keeps its permit: longer than any exchange for a small change, yet short enough
 /// to wait for.
 pub const LONGEST: Duration = Duration::from_secs(60);
 
-/// The turns at every host.
+/// Session permits for all hosts.
 #[derive(Debug)]
 pub struct HostLimiter {
     at_once: usize,
@@ -26,14 +25,14 @@ pub struct HostLimiter {
     hosts: Mutex<BTreeMap<String, Arc<Semaphore>>>,
 }
 
-/// The turns at one host. Cloning gives the same ones.
+/// Session permits for one host. Clones share them.
 #[derive(Debug, Clone)]
 pub struct HostPermits {
     free: Arc<Semaphore>,
     longest: Duration,
 }
 
-/// Leave to begin a conversation.
+/// Permit to open one session with a Git host.
 #[derive(Debug)]
 pub struct Permit {
     permit: Option<OwnedSemaphorePermit>,
@@ -41,7 +40,7 @@ pub struct Permit {
 }
 
 impl HostLimiter {
-    /// Lets so many conversations go on at once with each host, besides those that take longer than the time given.
+    /// Allows `at_once` concurrent sessions per host, not counting those that have run longer than `longest`.
     pub fn new(at_once: usize, longest: Duration) -> Self {
         Self {
             at_once,
@@ -50,10 +49,10 @@ impl HostLimiter {
         }
     }
 
-    /// Returns the turns at the host of a repository.
+    /// Returns the permits for a repository's host.
     pub fn at_host_of(&self, repository: &RepositoryId) -> HostPermits {
         let mut hosts = self.hosts.lock().unwrap_or_else(PoisonError::into_inner);
-        // Those that nobody has any more.
+        // Drop the entries that are no longer in use.
         hosts.retain(|_, host_limiter| Arc::strong_count(host_limiter) > 1);
         let host_limiter = hosts
             .entry(repository.host().to_owned())
@@ -66,9 +65,9 @@ impl HostLimiter {
 }
 
 impl HostPermits {
-    /// Waits for a turn. Whoever asked first has it first.
+    /// Waits for a permit. Permits are granted in request order.
     pub async fn wait(self) -> Permit {
-        // They are never closed, and without turns nobody would have to wait.
+        // The semaphore is never closed; if it were, proceeding without a permit is fine.
         let permit = self.free.acquire_owned().await.ok();
         Permit {
             permit,
@@ -78,7 +77,7 @@ impl HostPermits {
 }
 
 impl Permit {
-    /// Waits for the end of a conversation that has this turn. Somebody else has it before that when it takes long.
+    /// Runs a session to its end. The permit is released early if the session takes too long.
     pub async fn during<T>(self, session: impl Future<Output = T>) -> T {
         let mut session = pin!(session);
         if let Ok(end) = tokio::time::timeout(self.longest, &mut session).await {

@@ -1,4 +1,4 @@
-//! What the branch writer counts. Each stage counts once, with a closed set of outcomes.
+//! Branch writer metrics. Each stage is counted once, with a closed set of outcomes.
 
 use std::time::Duration;
 
@@ -30,27 +30,27 @@ const COMMITS: FamilySpec<6> = FamilySpec {
         "author_kind",
         "message_source",
     ],
-    meaning: "Commits that were made, by who they are by and where their message comes from: live, reconcile or commit_request, with _fallback \
-              where a template failed and the built-in wording was used.",
-    act: "Fallbacks grow: the log names what the template does. Unresolved authors that grow point at the audit delivery.",
+    meaning: "Commits created, by kind of author and message source: live, reconcile or commit_request, with _fallback \
+              where a template failed and the default message was used.",
+    act: "Fallbacks increase: see the template error in the log. Unresolved authors increase: check audit delivery.",
 };
 const PUSHES: FamilySpec<5> = FamilySpec {
     name: "git_pushes_total",
     labels: with(WRITER, "outcome"),
-    meaning: "Cycles with writes to publish: pushed (also when a look found that an unanswered push had landed) or failed.",
-    act: "Failures go on for minutes: read the Ready condition of the GitBranch.",
+    meaning: "Cycles with writes to publish: pushed (including a push whose response was lost but that landed) or failed.",
+    act: "Failures persist for minutes: read the Ready condition of the GitBranch.",
 };
 const PUSH_RETRIES: FamilySpec<5> = FamilySpec {
     name: "git_push_retries_total",
     labels: with(WRITER, "reason"),
-    meaning: "Pushes that were made again because the branch had moved: remote_moved.",
-    act: "Many an hour: two writers share the branch; give one of them a branch of its own.",
+    meaning: "Pushes retried because the branch had moved: remote_moved.",
+    act: "Many per hour: two writers share the branch; give one of them a branch of its own.",
 };
 const CYCLE_SECONDS: FamilySpec<4> = FamilySpec {
     name: "git_push_duration_seconds",
     labels: WRITER,
-    meaning: "Seconds that a cycle took which was allowed to push: look, plan, commit and push together.",
-    act: "The upper end grows: the Git server or the way to it is slow.",
+    meaning: "Duration in seconds of cycles that were allowed to push: ls-remote, plan, commit and push.",
+    act: "High percentiles rise: the Git server or the network is slow.",
 };
 const DOCUMENTS: FamilySpec<5> = FamilySpec {
     name: "git_documents_total",
@@ -61,9 +61,9 @@ const DOCUMENTS: FamilySpec<5> = FamilySpec {
         "resource",
         "outcome",
     ],
-    meaning: "Documents that were decided: written, deleted_live (the object was seen to go), deleted_sweep (a \
+    meaning: "Planned documents by outcome: written, deleted_live (the delete was observed), deleted_sweep (a \
               snapshot lacks it), unchanged, refused or retained.",
-    act: "Refused ones grow: kubectl describe the GitTarget says why and what to do.",
+    act: "Refusals increase: kubectl describe the GitTarget says why and what to do.",
 };
 const PLACEMENTS: FamilySpec<5> = FamilySpec {
     name: "placements_total",
@@ -74,8 +74,8 @@ const PLACEMENTS: FamilySpec<5> = FamilySpec {
         "resource",
         "source",
     ],
-    meaning: "New documents by what chose their place: by_type, default, kustomize_root or builtin.",
-    act: "builtin grows where you have a layout of your own: declare it in spec.placement.",
+    meaning: "New documents by the rule that chose their path: by_type, default, kustomize_root or builtin.",
+    act: "builtin increases although you have your own layout: declare it in spec.placement.",
 };
 const PLACEMENT_REFUSALS: FamilySpec<5> = FamilySpec {
     name: "placement_refusals_total",
@@ -86,15 +86,15 @@ const PLACEMENT_REFUSALS: FamilySpec<5> = FamilySpec {
         "resource",
         "reason",
     ],
-    meaning: "Objects that were not written because no place is right for them, by reason.",
-    act: "When it grows: kubectl describe the GitTarget says which object and what to change.",
+    meaning: "Objects that were not written because they have no valid path, by reason.",
+    act: "It increases: kubectl describe the GitTarget says which object and what to change.",
 };
 const LISTINGS: FamilySpec<3> = FamilySpec {
     name: "placement_kustomization_entries_total",
     labels: ["gittarget_namespace", "gittarget_name", "outcome"],
-    meaning: "New files of kustomize folders by what became of their entry in resources: added, no_change (listed \
+    meaning: "New files of kustomize folders by the outcome for their entry in resources: added, no_change (listed \
               already) or failed (the list could not be changed, and the file was not written).",
-    act: "failed grows: kubectl describe the GitTarget names the kustomization; change its list by hand.",
+    act: "failed increases: kubectl describe the GitTarget names the kustomization; change its list by hand.",
 };
 const COMMIT_FAILURES: FamilySpec<6> = FamilySpec {
     name: "git_commit_failures_total",
@@ -108,78 +108,78 @@ const COMMIT_FAILURES: FamilySpec<6> = FamilySpec {
     ],
     meaning: "Commit windows and snapshots (kind window or resync) of which nothing could be written (reason \
               refused).",
-    act: "When it grows: kubectl describe the GitTarget says why and what to do.",
+    act: "It increases: kubectl describe the GitTarget says why and what to do.",
 };
 const RESYNC_FAILURES: FamilySpec<2> = FamilySpec {
     name: "git_resync_failures_total",
     labels: ["gittarget_namespace", "gittarget_name"],
     meaning: "Snapshots of a collection of which nothing could be written.",
-    act: "When it grows: the folder does not follow the cluster; kubectl describe the GitTarget says why and what to do.",
+    act: "It increases: the folder is out of sync with the cluster; kubectl describe the GitTarget says why and what to do.",
 };
 const FETCHES: FamilySpec<5> = FamilySpec {
     name: "git_fetches_total",
     labels: with(WRITER, "reason"),
-    meaning: "Fetches by reason: initial, refresh (a look found new commits), moved (a push lost its race), \
-              renewal (the local store had grown) or unanswered (a push was looked for in older history).",
-    act: "initial grows without a restart: the local store is lost or damaged again and again; look at the disk.",
+    meaning: "Fetches by reason: initial, refresh (ls-remote found new commits), moved (a push lost its race), \
+              renewal (the local store had grown) or unanswered (history was deepened to find a push).",
+    act: "initial increases without a restart: the local store is repeatedly lost or damaged; check the disk.",
 };
 const ENCRYPTIONS: FamilySpec<3> = FamilySpec {
     name: "secret_encryptions_total",
     labels: ["gittarget_namespace", "gittarget_name", "reason"],
     meaning: "Documents that were encrypted, by reason: new, changed, replaced (it was plain text) or unproven \
-              (nothing told whether it still held the object).",
-    act: "Unproven ones keep growing: give the target a private key, or find out who rewrites the files.",
+              (it could not be verified as up to date).",
+    act: "unproven keeps increasing: give the target a private key, or find out who rewrites the files.",
 };
 const ANNOUNCEMENTS_DROPPED: FamilySpec<4> = FamilySpec {
     name: "git_announcements_dropped_total",
     labels: WRITER,
-    meaning: "Events about commits and refusals that were dropped because too many waited.",
-    act: "It grows: the API server takes Events too slowly; commits are not affected.",
+    meaning: "Events about commits and refusals that were dropped because the queue was full.",
+    act: "It increases: the API server accepts Events too slowly; commits are not affected.",
 };
 const JOURNALLED: FamilySpec<3> = FamilySpec {
     name: "journal_writes_total",
     labels: ["gitbranch_namespace", "gitbranch_name", "outcome"],
     meaning: "Changes that were accepted: kept in the journal, or unprotected because the disk failed or there is no key \
               for a sensitive one.",
-    act: "Unprotected ones grow: after a crash their authors would be lost; the JournalWritten condition says why.",
+    act: "unprotected increases: after a crash their authors would be lost; the JournalWritten condition says why.",
 };
 const JOURNAL_RECOVERED: FamilySpec<3> = FamilySpec {
     name: "journal_recovered_total",
     labels: ["gitbranch_namespace", "gitbranch_name", "outcome"],
-    meaning: "What a start found in the journal: writes that were not settled, and records that are lost.",
-    act: "Lost ones: the log names each; the disk may be failing.",
+    meaning: "Journal records found at startup: unsettled writes and lost records.",
+    act: "Records are lost: the log names each; the disk may be failing.",
 };
 const WRITES_DROPPED: FamilySpec<3> = FamilySpec {
     name: "git_writes_dropped_total",
     labels: ["gitbranch_namespace", "gitbranch_name", "reason"],
-    meaning: "Accepted changes that were let go without being judged: target_gone (it left the branch before), suspended, \
+    meaning: "Accepted changes dropped before planning: target_gone (the target had left the branch), suspended, \
               folder_changed or target_missing (an earlier process accepted them, and their target has another folder \
               or did not come back within an hour), branch_given_up (their GitBranch was deleted, or gave its branch \
-              up, with changes in its journal). A snapshot brings their state without their authors.",
-    act: "The last three grow without a deletion or a change of folder: the log names the branch and how many.",
+              up, with changes in its journal). A resync restores their state without their authors.",
+    act: "The last three increase without a deletion or a change of folder: the log names the branch and how many.",
 };
 const JOURNAL_FAILING: FamilySpec<4> = FamilySpec {
     name: "journal_failing",
     labels: WRITER,
-    meaning: "1 while the journal of the branch cannot be written, else 0, read at the scrape.",
+    meaning: "1 while the journal of the branch cannot be written, else 0, read at scrape time.",
     act: "It is 1: free space under --data-dir or repair the disk; changes are mirrored meanwhile.",
 };
 const QUEUE_DEPTH: FamilySpec<4> = FamilySpec {
     name: "git_queue_depth",
     labels: WRITER,
-    meaning: "Objects whose window is closed and that wait to be decided, read at the scrape.",
-    act: "It stays above 0 for minutes: the branch's Git job does not end; read the Ready condition of the GitBranch.",
+    meaning: "Objects in closed commit windows that wait to be planned, read at scrape time.",
+    act: "It stays above 0 for minutes: the branch's Git job is stuck; read the Ready condition of the GitBranch.",
 };
 const RETAINED_WRITES: FamilySpec<4> = FamilySpec {
     name: "git_retained_writes",
     labels: WRITER,
-    meaning: "Writes that are decided or closed and not on the remote, read at the scrape.",
+    meaning: "Closed or planned writes that are not pushed yet, read at scrape time.",
     act: "It grows for minutes: the branch cannot publish.",
 };
 const RETAINED_BYTES: FamilySpec<4> = FamilySpec {
     name: "git_retained_bytes",
     labels: WRITER,
-    meaning: "Bytes that count against the branch buffer, read at the scrape.",
+    meaning: "Bytes that count against the branch buffer, read at scrape time.",
     act: "It nears --branch-buffer-max-size: intake is about to pause.",
 };
 const RETAINED_SINCE: FamilySpec<4> = FamilySpec {
@@ -191,14 +191,14 @@ const RETAINED_SINCE: FamilySpec<4> = FamilySpec {
 const INTAKE_PAUSED: FamilySpec<4> = FamilySpec {
     name: "git_intake_paused",
     labels: WRITER,
-    meaning: "1 while the branch takes nothing in because its buffer is full, else 0.",
-    act: "It is 1: repair the way to the remote; watches wait and lose nothing.",
+    meaning: "1 while intake is paused because the branch buffer is full, else 0.",
+    act: "It is 1: restore access to the remote; watches wait and lose nothing.",
 };
 const NEXT_RETRY: FamilySpec<4> = FamilySpec {
     name: "git_next_retry_timestamp_seconds",
     labels: WRITER,
     meaning: "When the next attempt is made after a failure; absent while publishing works.",
-    act: "Never by itself; it says how long a repair takes to show.",
+    act: "Never by itself; it shows when a fix will take effect.",
 };
 const TARGETS: FamilySpec<6> = FamilySpec {
     name: "git_branch_targets",
@@ -249,10 +249,10 @@ pub struct BranchMetrics {
 }
 
 impl Metrics {
-    /// Registers the families. Gauges about a writer are read from the directory when somebody asks.
+    /// Registers the families. Writer gauges are computed from the directory at scrape time.
     ///
     /// # Errors
-    /// Returns the family whose name is taken or not legal.
+    /// Fails if a name is already registered or invalid.
     pub fn register(
         registrar: &mut Registrar,
         directory: &DirectoryReader,
@@ -278,7 +278,7 @@ impl Metrics {
         })
     }
 
-    /// Counts accepted changes that went with their `GitBranch`, whose name may not be known any more.
+    /// Counts accepted changes that were dropped with their `GitBranch`, whose name may no longer be known.
     pub fn note_given_up(&self, branch: Option<&GitBranchKey>, count: u64) {
         let namespace = branch.map_or("", |branch| branch.namespace.as_str());
         let name = branch.map_or("", |branch| branch.name.as_str());
@@ -367,7 +367,7 @@ const fn with<'a>(writer: [&'a str; 4], label: &'a str) -> [&'a str; 5] {
     [writer[0], writer[1], writer[2], writer[3], label]
 }
 
-/// Converts a moment to the seconds that Prometheus counts in.
+/// Converts a timestamp to seconds for Prometheus.
 fn seconds(at: model::Millis) -> f64 {
     Duration::from_millis(at).as_secs_f64()
 }
@@ -378,7 +378,7 @@ fn count(value: usize) -> f64 {
 }
 
 impl BranchMetrics {
-    /// Counts what one cycle came to; `may_push` says that it had writes and leave to publish them.
+    /// Records the outcome of a cycle; `may_push` means that it had writes and was allowed to publish them.
     pub fn note_cycle(&self, outcome: &CycleOutcome, may_push: bool, took: Duration) {
         let writer = self.worker();
         if may_push {
@@ -402,7 +402,7 @@ impl BranchMetrics {
         retries.inc_by(u64::from(outcome.lost_races));
     }
 
-    /// Counts what one draft came to.
+    /// Records the outcome of a draft.
     pub fn note_draft(&self, draft: &Draft, result: &DraftResult, is_worded_by_save: bool) {
         let nothing_landed = match result {
             DraftResult::FolderRefused(_) => true,
@@ -441,7 +441,7 @@ impl BranchMetrics {
         }
     }
 
-    /// Counts what a decided write lost on a newer tip. What is left of it was counted when it was decided.
+    /// Counts the parts of a write that were refused on a newer tip. The rest was counted when it was planned.
     pub fn note_replay(&self, before: &PendingWrite, replay: &Replay) {
         let target = &before.target.key;
         if replay.write.is_none() && !replay.refusals.is_empty() {

@@ -21,7 +21,7 @@ impl Recorder {
         }
     }
 
-    /// Appends one line. A record that cannot be written is a debugging aid lost, not a reason to stop.
+    /// Appends one line. A failure is not fatal, because the record is only a debugging aid.
     pub fn append(&self, line: &Line) {
         let Ok(mut text) = serde_json::to_vec(line) else {
             return;

@@ -1,4 +1,4 @@
-//! Which kinds the cluster of each target serves, for the branch writers.
+//! Gives branch writers the kinds that each target's cluster serves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,8 +15,7 @@ use source::{Connection, TypeCatalogView};
 #[derive(Clone, Default)]
 pub(crate) struct CatalogsByTarget {
     clusters: Arc<ArcSwap<BTreeMap<TargetKey, Cluster>>>,
-    /// What each view came to, so that it is read once. A value that somebody else replaces in the meantime is
-    /// read again.
+    /// Cache of the catalogs derived from each view. A value that is replaced concurrently is derived again.
     read: Arc<ArcSwap<BTreeMap<TargetKey, Known>>>,
 }
 
@@ -27,7 +26,7 @@ pub(crate) struct Cluster {
     pub(crate) settings: Arc<source::Settings>,
 }
 
-/// What one view says.
+/// The catalog derived from one view.
 #[derive(Clone)]
 struct Known {
     view: Arc<TypeCatalogView>,
@@ -36,7 +35,7 @@ struct Known {
 }
 
 impl Known {
-    /// Reads a view. Types come and go more often than schemas change, which are most of the work.
+    /// Derives the catalog from a view. Types change more often than schemas, which are most of the work.
     fn of(view: Arc<TypeCatalogView>, before: Option<&Self>) -> Self {
         let defaults = match before {
             Some(before) if before.view.schemas == view.schemas => before.defaults.clone(),

@@ -1,4 +1,4 @@
-//! For whom each target's sensitive objects are encrypted, and what commits are signed with, for the branch writers.
+//! Gives branch writers each target's encryption keys and the commit signing key.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use model::{GitBranchKey, TargetKey};
 
 use crate::order::{BranchSigning, SigningSource};
 
-/// A target on the branch that it writes: one that moves to another branch has keys on both for a while.
+/// A target and its branch. A target that moves to another branch briefly has keys on both.
 pub(crate) type TargetOnBranch = (GitBranchKey, TargetKey);
 
-/// The keys of every target, as they were last ordered.
+/// The most recently configured keys of every target.
 #[derive(Clone, Default)]
 pub(crate) struct Keys {
     held: Arc<ArcSwap<BTreeMap<TargetOnBranch, TargetKeys>>>,
@@ -25,7 +25,7 @@ pub(crate) struct Keys {
 #[derive(Clone)]
 struct TargetKeys {
     encryption: Arc<Encryption>,
-    /// Whether it was mirrored no more when the keys were last taken.
+    /// Whether the target was no longer mirrored at the last update.
     left: bool,
 }
 
@@ -36,9 +36,9 @@ pub(crate) struct BranchKeys {
 }
 
 impl Keys {
-    /// Takes the keys of every target that is mirrored. Those of a target that has left are kept at first, because
-    /// its last changes may still be on their way to the branch writer, and then while the branch has something to
-    /// publish: what was decided may have to be sealed again on another commit.
+    /// Updates the keys of all mirrored targets. The keys of a removed target are kept at first, because its last
+    /// changes may still be in flight, and then while the branch has pending writes, which may have to be encrypted
+    /// again on another commit.
     pub(crate) fn set(
         &self,
         orders: impl Iterator<Item = (TargetOnBranch, Option<Arc<Encryption>>)>,
@@ -59,7 +59,7 @@ impl Keys {
         self.held.store(Arc::new(held));
     }
 
-    /// Takes what the commits of a branch are signed with.
+    /// Sets the signing key source of a branch.
     pub(crate) fn sign(&self, branch: &GitBranchKey, signing: Option<&BranchSigning>) {
         let mut all = BTreeMap::clone(&self.signing.load());
         match signing {

@@ -1,13 +1,12 @@
 //! Starts, stops and supervises the actors.
 //!
-//! One [`Fleet`] owns every branch writer and every source, and remembers which target is mirrored from
-//! where to where. Reconcilers say what should run through a [`FleetHandle`], in any order and as often as
-//! they like; the fleet brings it about, starts what broke down again, and publishes who runs in the
-//! `Directory`. It decides nothing about permissions and knows no Git and no Kubernetes objects.
+//! One [`Fleet`] owns all branch writers and sources, and records the source and branch of each target. Reconcilers
+//! declare the desired state through a [`FleetHandle`], idempotently and in any order. The fleet applies it, restarts
+//! crashed actors and publishes the running ones in the `Directory`. It makes no permission decisions and knows neither
+//! Git nor Kubernetes objects.
 //!
-//! Read [`order`] (what can be asked for), then `placement` (which target is where), `restarts` (when an actor
-//! that broke down starts again), `supervisor` (the one loop), `workers` (how an actor is started) and `stores`
-//! (what branch writers leave on the disk).
+//! [`order`] defines the requests, `placement` assigns targets to actors, `restarts` schedules restarts, `supervisor`
+//! is the main loop, `workers` starts actors, and `stores` manages the branch writers' files on disk.
 
 mod catalogs;
 mod keyring;

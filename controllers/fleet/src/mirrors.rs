@@ -1,4 +1,4 @@
-//! What a preview needs of each target. Nothing here can send a message to an actor.
+//! Read-only access to each target for previews. Nothing here can send a message to an actor.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,13 +17,12 @@ pub struct Mirrors(Arc<ArcSwap<BTreeMap<TargetKey, Arc<Mirror>>>>);
 
 /// One target, between its source and its branch.
 pub struct Mirror {
-    /// Its settings.
     pub config: TargetConfig,
-    /// For whom its sensitive objects are encrypted.
+    /// Encryption settings for its sensitive objects.
     pub encryption: Option<Arc<Encryption>>,
-    /// What the Git job of its branch publishes.
+    /// The state published by its branch's Git job.
     pub branch: Arc<Inspection>,
-    /// What its source publishes.
+    /// The state published by its source.
     pub source: Reader<SourceView>,
     /// The types that its cluster serves.
     pub types: Reader<TypeCatalogView>,

@@ -1,4 +1,4 @@
-//! What the fleet can be asked for.
+//! Requests to the fleet, and the handle that sends them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,89 +14,81 @@ use source::{Connection, RuleDeclaration};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-/// Makes a new way to a remote. Called whenever a branch writer starts or its credential changes. When the token
-/// is cancelled, a conversation that is under way ends with an error and no other one begins.
+/// Creates a remote. Called whenever a branch writer starts or its credential changes. Cancelling the token aborts the
+/// running session with an error and prevents new ones.
 pub type RemoteFactory =
     Arc<dyn Fn(CancellationToken) -> Result<Box<dyn branch::Remote>, String> + Send + Sync>;
 
-/// Returns the key that commits are signed with, as it is at the moment; the error says why there is none. Called from a
-/// thread where blocking is allowed.
+/// Returns the current signing key, or the reason why it is unavailable. Called from a thread that may block.
 pub type SigningSource = Arc<dyn Fn() -> Result<Arc<SigningKey>, String> + Send + Sync>;
 
-/// The fleet has ended, because the process stops.
+/// The fleet has stopped because the process is shutting down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the fleet has ended because the process stops")]
+#[error("the operator is shutting down")]
 pub struct FleetGone;
 
-/// Keep a branch writer.
+/// Desired state of a branch writer.
 #[derive(Clone)]
 pub struct BranchOrder {
-    /// Who it works for.
     pub identity: BranchIdentity,
-    /// The incarnation of the `GitBranch`; also names its local store.
+    /// UID of the `GitBranch`; also names its local store.
     pub uid: Uid,
     /// When the `GitBranch` was created, in wall-clock milliseconds since 1970.
     pub created_at: Millis,
     /// The provider whose credential it uses.
     pub provider: GitProviderKey,
-    /// The incarnation of the provider: another one starts a new writer with nothing of the old one.
+    /// UID of the provider. A different one starts a new writer that inherits nothing from the old one.
     pub provider_uid: Uid,
-    /// Who commits.
     pub committer: Signature,
-    /// What its commits are signed with; `None` leaves them unsigned.
+    /// Source of the signing key; `None` leaves commits unsigned.
     pub signing: Option<BranchSigning>,
-    /// What sensitive content in the journal is encrypted with; without it such content is not kept there. A writer that
-    /// runs takes a new one from the next change on, and keeps the one that it has while there is none.
+    /// Key for sensitive content in the journal; without it such content is not journaled. A running writer uses a new
+    /// key from the next change on, and keeps its current key while this is `None`.
     pub journal_key: Option<JournalKey>,
-    /// Changes whenever the way to the remote changes, such as with the Secret's resourceVersion.
+    /// Changes whenever the remote's configuration does, such as with the Secret's resourceVersion.
     pub remote_stamp: String,
-    /// Makes the way to the remote.
     pub remote: RemoteFactory,
 }
 
-/// What the commits of a branch are signed with.
+/// Source of a branch's signing key.
 #[derive(Clone)]
 pub struct BranchSigning {
-    /// Names where the key is. Equal stamps mean the same place; the key there may be another one by now.
+    /// Identifies the key's location. Equal stamps mean the same location, though the key there may have changed.
     pub stamp: String,
-    /// Returns the key.
     pub source: SigningSource,
 }
 
-/// Keep a source.
+/// Desired state of a source.
 #[derive(Clone)]
 pub struct SourceOrder {
-    /// The provider.
     pub key: KubeProviderKey,
-    /// Changes whenever the connection changes: another one starts a new source.
+    /// Changes whenever the connection does; a different stamp starts a new source.
     pub stamp: String,
-    /// The way to the cluster.
     pub connection: Connection,
 }
 
-/// Mirror a target.
+/// Desired state of a mirrored target.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MirrorOrder {
     /// The branch that it writes.
     pub branch: GitBranchKey,
     /// The source that it mirrors from.
     pub source: KubeProviderKey,
-    /// What the branch writer has to know.
+    /// The target's settings for the branch writer.
     pub config: TargetConfig,
-    /// For whom sensitive objects are encrypted; `None` refuses them.
+    /// Encryption settings; with `None`, sensitive objects are refused.
     pub encryption: Option<TargetEncryption>,
-    /// What is mirrored.
+    /// The rules that select the mirrored objects.
     pub rules: Vec<RuleDeclaration>,
-    /// Counts the orders of the target, so that readers of the board can tell which one was answered.
+    /// Generation of this order, so that board readers can see which one a view reflects.
     pub generation: u64,
 }
 
-/// For whom a target's sensitive objects are encrypted.
+/// Encryption settings for a target's sensitive objects.
 #[derive(Debug, Clone)]
 pub struct TargetEncryption {
-    /// Names the recipients and the keys at hand without showing a private one. Equal stamps mean equal keys.
+    /// Identifies the recipients and available keys without revealing a private key. Equal stamps mean equal keys.
     pub stamp: String,
-    /// The recipients and the keys.
     pub encryption: Arc<Encryption>,
 }
 
@@ -110,11 +102,10 @@ impl PartialEq for TargetEncryption {
 pub struct BranchWriter {
     /// The branch that it writes.
     pub branch: model::BranchName,
-    /// Its inbox.
     pub handle: branch::BranchHandle,
 }
 
-/// Asks the fleet for something. Cloning is cheap.
+/// Sends requests to the fleet. Cloning is cheap.
 #[derive(Clone)]
 pub struct FleetHandle {
     pub(crate) commands: mpsc::Sender<Command>,
@@ -139,31 +130,31 @@ pub(crate) enum Command {
 }
 
 impl FleetHandle {
-    /// Returns who runs at the moment.
+    /// Returns the directory of running actors.
     pub fn directory(&self) -> &DirectoryReader {
         &self.directory
     }
 
-    /// Says whether a branch writer runs for the `GitBranch`, also while it drains.
+    /// Returns whether a branch writer runs for the `GitBranch`, also while it drains.
     pub fn runs_branch(&self, key: &GitBranchKey) -> bool {
         self.directory.now().branches.contains_key(key)
     }
 
-    /// Keeps a branch writer running. Asked again, it brings the differences about: a new credential or
-    /// committer goes to the running writer; a new incarnation replaces it once it has drained. A writer that
-    /// broke down waits for its time, however often it is asked for.
+    /// Ensures that a branch writer runs. Repeated calls apply the differences: a new credential or committer goes to
+    /// the running writer, and a new UID replaces the writer once it has drained. Calls do not shorten the restart
+    /// backoff of a crashed writer.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn keep_branch(&self, order: BranchOrder) -> Result<(), FleetGone> {
         self.send(Command::KeepBranch(Box::new(order))).await
     }
 
-    /// Changes what the commits of a branch writer are signed with, and nothing else: for a writer that goes on although
-    /// what it depends on is not ready. A writer that does not run is not affected.
+    /// Updates only the signing key source, for a writer that keeps running while its dependencies are not ready. Has
+    /// no effect if the writer is not running.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn sign(
         &self,
         key: &GitBranchKey,
@@ -172,11 +163,11 @@ impl FleetHandle {
         self.send(Command::Sign(key.clone(), signing)).await
     }
 
-    /// Gives a branch writer the key of its journal, and changes nothing else: for a writer that goes on although what it
-    /// depends on is not ready. A writer that does not run is not affected.
+    /// Updates only the journal key, for a writer that keeps running while its dependencies are not ready. Has no
+    /// effect if the writer is not running.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn protect(
         &self,
         key: &GitBranchKey,
@@ -185,47 +176,47 @@ impl FleetHandle {
         self.send(Command::Protect(key.clone(), journal_key)).await
     }
 
-    /// Lets a branch writer publish or refuse what it holds and end. Once it has, the directory no longer
-    /// lists it, and its local store is removed.
+    /// Drains and stops a branch writer: its writes are published or refused. It is then removed from the directory,
+    /// and its local store is deleted.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn retire_branch(&self, key: &GitBranchKey) -> Result<(), FleetGone> {
         self.send(Command::RetireBranch(key.clone())).await
     }
 
-    /// Removes the local store and the journal that an earlier process left for an incarnation of a `GitBranch` that is
-    /// about to go. Changes in the journal are lost with their authors; how many is logged, counted and told. Nothing
-    /// happens while a writer works for it: let it end first.
+    /// Removes the local store and journal that a previous process left for a `GitBranch` UID that is being deleted.
+    /// Changes in the journal are lost with their authors; their number is logged, counted and reported. Has no effect
+    /// while a writer runs for it, so retire that first.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn forget_branch(&self, key: &GitBranchKey, uid: &Uid) -> Result<(), FleetGone> {
         let command = Command::ForgetBranch(key.clone(), uid.clone());
         self.send(command).await
     }
 
-    /// Makes a branch writer look at the remote and at its folders now. Nothing is kept for a writer that does
-    /// not run: the first thing that a writer does when it starts is to look.
+    /// Makes a branch writer read the remote and scan its folders now. Ignored if the writer is not running, since a
+    /// writer does this when it starts.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn refresh(&self, key: &GitBranchKey) -> Result<(), FleetGone> {
         self.send(Command::Refresh(key.clone())).await
     }
 
-    /// Tells a branch writer that its branch was pushed to.
+    /// Notifies a branch writer that its branch was pushed to.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn push_notice(&self, key: &GitBranchKey) -> Result<(), FleetGone> {
         self.send(Command::PushNotice(key.clone())).await
     }
 
-    /// Returns the branch writer that mirrors a target, if one runs and has been told of the target.
+    /// Returns a target's branch writer, if it is running and has the target configured.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn writer_of(&self, target: &TargetKey) -> Result<Option<BranchWriter>, FleetGone> {
         let (reply, answer) = oneshot::channel();
         self.send(Command::WriterOf(target.clone(), reply)).await?;
@@ -235,7 +226,7 @@ impl FleetHandle {
     /// Keeps a source running while a target uses it. Another stamp replaces it.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn keep_source(&self, order: SourceOrder) -> Result<(), FleetGone> {
         self.send(Command::KeepSource(Box::new(order))).await
     }
@@ -243,7 +234,7 @@ impl FleetHandle {
     /// Ends a source and every watch on it.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn drop_source(&self, key: &KubeProviderKey) -> Result<(), FleetGone> {
         self.send(Command::DropSource(key.clone())).await
     }
@@ -251,15 +242,15 @@ impl FleetHandle {
     /// Mirrors a target. It is remembered, so a branch writer or source that starts later, or again, gets it.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn mirror(&self, order: MirrorOrder) -> Result<(), FleetGone> {
         self.send(Command::Mirror(Box::new(order))).await
     }
 
-    /// Stops mirroring a target. What was decided for it is still published.
+    /// Stops mirroring a target. Its planned writes are still published.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn withdraw(&self, target: &TargetKey) -> Result<(), FleetGone> {
         self.send(Command::Withdraw(target.clone())).await
     }
@@ -267,7 +258,7 @@ impl FleetHandle {
     /// Asks for a fresh snapshot of one collection of a target, or of all of them.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn resync(
         &self,
         target: &TargetKey,
@@ -276,11 +267,11 @@ impl FleetHandle {
         self.send(Command::Resync(target.clone(), collection)).await
     }
 
-    /// Removes the local stores of writers whose `GitBranch` is gone, such as one that was deleted while the
-    /// process was down. `live` is every `GitBranch` that exists; stores of writers that run are kept anyway.
+    /// Removes the local stores of writers whose `GitBranch` is gone, such as one that was deleted while the process
+    /// was down. `live` is every `GitBranch` that exists; stores of writers that run are kept anyway.
     ///
     /// # Errors
-    /// Fails when the fleet has ended.
+    /// Fails when the fleet has stopped.
     pub async fn drop_stray_stores(&self, live: BTreeSet<Uid>) -> Result<(), FleetGone> {
         self.send(Command::DropStrayStores(live)).await
     }

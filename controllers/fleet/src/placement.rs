@@ -1,4 +1,4 @@
-//! Which target is mirrored from where to where, and whether that has been brought about.
+//! The source and branch of each target, and which running actors know about it.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use model::{GitBranchKey, KubeProviderKey, TargetKey};
 
 use crate::order::MirrorOrder;
 
-/// Numbers the starts of actors, so that a new one is never taken for the one before.
+/// Counts actor starts, so that a restarted actor is never confused with its predecessor.
 pub(crate) type Incarnation = u64;
 
-/// What was asked for one target, and which actors were told.
+/// The order for one target, and the actors that have received it.
 #[derive(Debug, Clone)]
 pub(crate) struct Placement {
     pub(crate) order: MirrorOrder,
@@ -19,24 +19,24 @@ pub(crate) struct Placement {
     pub(crate) declared: Option<(Incarnation, Incarnation)>,
 }
 
-/// All placements. Pure: it says what has to be told, and is told when that is done.
+/// All placements. Pure: it returns the messages that are due, and the caller records when they are sent.
 #[derive(Debug, Default)]
 pub(crate) struct Placements {
     all: BTreeMap<TargetKey, Placement>,
 }
 
-/// What has to be told for one target.
+/// The messages that are due for one target.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Due {
     pub(crate) target: TargetKey,
-    /// Tell the branch writer, with its incarnation.
+    /// Configure the target on the branch writer with this incarnation.
     pub(crate) configure: Option<Incarnation>,
     /// Declare it at the source, with both incarnations.
     pub(crate) declare: Option<(Incarnation, Incarnation)>,
 }
 
 impl Placements {
-    /// Takes an order and returns the one that it replaces, if that was for other actors.
+    /// Stores an order. Returns the replaced order if that used other actors.
     pub(crate) fn set(&mut self, order: MirrorOrder) -> Option<MirrorOrder> {
         let key = order.config.key.clone();
         let before = self.all.get(&key);
@@ -71,7 +71,7 @@ impl Placements {
         self.all.iter()
     }
 
-    /// Says what has to be told, given who runs.
+    /// Returns the messages that are due, given the running actors.
     pub(crate) fn due(
         &self,
         branches: &BTreeMap<GitBranchKey, Incarnation>,

@@ -1,4 +1,4 @@
-//! When actors that ended by themselves, or could not be started, are started again. Knows no actor.
+//! Restart backoff for actors that exited unexpectedly or failed to start. Independent of the actor type.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,14 +12,14 @@ const LONGEST: Duration = Duration::from_secs(60);
 /// How long an actor has to run before its earlier failures are forgotten.
 const STEADY: Duration = Duration::from_secs(600);
 
-/// Who an actor works for.
+/// The object that an actor serves.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ActorKey {
     Branch(GitBranchKey),
     Source(KubeProviderKey),
 }
 
-/// The starts that are waited for, each with what is to be started.
+/// Scheduled restarts, each with the value to start.
 #[derive(Debug)]
 pub(crate) struct Restarts<T> {
     waiting: BTreeMap<ActorKey, (Instant, T)>,
@@ -36,7 +36,7 @@ impl<T> Default for Restarts<T> {
 }
 
 impl<T> Restarts<T> {
-    /// Starts it later: the more often it failed in a row, the later. `ran` is how long it ran before.
+    /// Schedules a restart with a delay that grows with consecutive failures. `ran` is the duration of the last run.
     pub(crate) fn later(&mut self, who: ActorKey, what: T, ran: Duration, now: Instant) {
         let failures = self.failures.entry(who.clone()).or_default();
         *failures = if ran >= STEADY {
@@ -50,7 +50,7 @@ impl<T> Restarts<T> {
         self.waiting.insert(who, (now + wait, what));
     }
 
-    /// Replaces what is started, without bringing the start forward. Gives it back if no start is waited for.
+    /// Replaces the value to start without changing its time. Returns the value if no restart is scheduled.
     pub(crate) fn replace(&mut self, who: &ActorKey, what: T) -> Option<T> {
         match self.waiting.get_mut(who) {
             None => Some(what),
@@ -61,7 +61,7 @@ impl<T> Restarts<T> {
         }
     }
 
-    /// Forgets that it ever failed, and returns what is not started any more.
+    /// Clears the failure history and cancels the scheduled restart, returning its value.
     pub(crate) fn forget(&mut self, who: &ActorKey) -> Option<T> {
         self.failures.remove(who);
         self.waiting.remove(who).map(|(_, what)| what)
@@ -72,13 +72,13 @@ impl<T> Restarts<T> {
         self.waiting.values().map(|(at, _)| *at).min()
     }
 
-    /// Takes out everything that is due.
+    /// Removes and returns the restarts that are due.
     pub(crate) fn due(&mut self, now: Instant) -> Vec<T> {
         let due = self.waiting.extract_if(.., |_, (at, _)| *at <= now);
         due.map(|(_, (_, what))| what).collect()
     }
 
-    /// Returns everything that is waited for.
+    /// Iterates over the scheduled restarts.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.waiting.values().map(|(_, what)| what)
     }

@@ -1,4 +1,4 @@
-//! Joins a watch to a branch writer.
+//! Connects a watch to a branch writer.
 
 use branch::{BranchHandle, BranchMessage};
 use futures::future::BoxFuture;

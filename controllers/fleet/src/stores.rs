@@ -1,9 +1,9 @@
-//! The folders of the local stores and the journals: where each is, and the removal of those that nobody needs any more.
+//! Paths of local stores and journals, and removal of unused ones.
 //!
-//! A journal is a file beside the folder of its store, because the store is dropped and fetched anew when it is damaged.
-//! It goes when its writer was given up: what it holds was for a branch that is another one's business now. A store
-//! is a cache, so losing one costs a fetch. It is first renamed and then removed: a writer of the same
-//! `GitBranch` that starts meanwhile begins with an empty folder and not with half of an old one.
+//! A journal is a file outside its store's directory, because a damaged store is dropped and fetched again. The journal
+//! is removed when its writer is retired, since the branch may then have another owner. A store is a cache, so losing
+//! one costs a fetch. It is renamed before removal, so that a writer for the same `GitBranch` that starts meanwhile
+//! finds an empty directory rather than a partly deleted one.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -11,31 +11,30 @@ use std::path::{Path, PathBuf};
 
 use model::Uid;
 
-/// How the name of a folder begins that is being removed. No uid begins like it.
+/// Name prefix of a directory that is being removed. No UID starts with it.
 const REMOVED: &str = ".removed-";
 
-/// Returns the folder of all stores.
+/// Returns the directory of all stores.
 fn all(data_dir: &Path) -> PathBuf {
     data_dir.join("branches")
 }
 
-/// Returns the folder of the store of one incarnation of a `GitBranch`.
+/// Returns the store directory for a `GitBranch` UID.
 pub(crate) fn of(data_dir: &Path, uid: &Uid) -> PathBuf {
     all(data_dir).join(uid.as_str())
 }
 
-/// Returns the folder of all journals.
+/// Returns the directory of all journals.
 fn journals(data_dir: &Path) -> PathBuf {
     data_dir.join("journals")
 }
 
-/// Returns the file of the journal of one incarnation of a `GitBranch`.
+/// Returns the journal file for a `GitBranch` UID.
 pub(crate) fn journal_of(data_dir: &Path, uid: &Uid) -> PathBuf {
     journals(data_dir).join(uid.as_str())
 }
 
-/// Gives the journal of a writer that was given up another name, and one that could not be read too. Returns where they are
-/// now.
+/// Renames a retired writer's journal, and its unread journal if there is one. Returns the new paths.
 pub(crate) fn set_journal_aside(
     data_dir: &Path,
     uid: &Uid,
@@ -54,7 +53,7 @@ pub(crate) fn set_journal_aside(
     Ok(aside)
 }
 
-/// Says whether a leftover is a journal that may hold changes, and not a store, a lock or a half-written successor.
+/// Returns whether a leftover is a journal that may contain changes, rather than a store, lock or partial rewrite.
 pub(crate) fn is_journal(data_dir: &Path, path: &Path) -> bool {
     let is_beside = path
         .extension()
@@ -62,7 +61,7 @@ pub(crate) fn is_journal(data_dir: &Path, path: &Path) -> bool {
     path.parent() == Some(&journals(data_dir)) && !is_beside
 }
 
-/// Gives a store another name and returns where it is now; `None` when there is none.
+/// Renames a store and returns its new path; `None` if it does not exist.
 pub(crate) fn set_aside(
     data_dir: &Path,
     uid: &Uid,
@@ -76,7 +75,7 @@ pub(crate) fn set_aside(
     }
 }
 
-/// Removes a folder or file that nobody uses any more. Takes as long as the folder is large.
+/// Removes an unused directory or file. Slow for a large directory.
 pub(crate) fn remove(path: &Path) {
     let removed = if path.is_dir() {
         std::fs::remove_dir_all(path)
@@ -85,12 +84,12 @@ pub(crate) fn remove(path: &Path) {
     };
     if let Err(error) = removed {
         let path = path.display();
-        tracing::warn!(%path, %error, "a local store or journal that is not needed any more cannot be removed");
+        tracing::warn!(%path, %error, "cannot remove an unused local store or journal");
     }
 }
 
-/// Returns every store and journal that does not belong to one of `kept`, also what an earlier removal left behind. They
-/// are listed at once and not while they are removed, so that one that is made meanwhile is not among them.
+/// Lists the stores and journals that do not belong to `kept`, including remains of earlier removals. The list is taken
+/// before removal starts, so it excludes any that are created meanwhile.
 pub(crate) fn leftovers(data_dir: &Path, kept: &BTreeSet<Uid>) -> io::Result<Vec<PathBuf>> {
     let mut leftovers = leftovers_in(&all(data_dir), kept)?;
     leftovers.extend(leftovers_in(&journals(data_dir), kept)?);
@@ -107,11 +106,11 @@ fn leftovers_in(folder: &Path, kept: &BTreeSet<Uid>) -> io::Result<Vec<PathBuf>>
     Ok(unneeded.iter().map(|name| folder.join(name)).collect())
 }
 
-/// Says which of the names below one of the folders are not needed.
+/// Selects the unused names among the entries of one directory.
 fn unneeded(names: impl Iterator<Item = String>, kept: &BTreeSet<Uid>) -> Vec<String> {
     let needed = |name: &String| {
-        // A journal has files beside it: its lock, which must stay the one that everybody sees, its successor while that is
-        // written, and one that could not be read and waits to be put back.
+        // A journal has companion files: its lock, which must never be replaced, its replacement during a rewrite, and
+        // an unread journal that may be restored.
         let beside = [".lock", ".new", ".unread"];
         let uid = beside.iter().find_map(|kind| name.strip_suffix(kind));
         let uid = uid.unwrap_or(name);

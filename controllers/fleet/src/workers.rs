@@ -1,4 +1,4 @@
-//! The actors that run, and how one is started.
+//! Running actors and their construction.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,13 +21,13 @@ use crate::sink::BranchSink;
 use crate::stores;
 use crate::supervisor::Settings;
 
-/// How long a disk may take to write the journal before changes are taken without it, in milliseconds.
+/// Journal write timeout in milliseconds, after which changes are accepted without the journal.
 const DISK_TIMEOUT: model::Millis = 30_000;
 
-/// How many branch writers speak with one Git host at the same time.
+/// Maximum number of concurrent branch writer sessions with one Git host.
 const MAX_SESSIONS_PER_HOST: usize = 16;
 
-/// What all branch writers share: what they look up about their targets, and their turns.
+/// State shared by all branch writers: per-target lookups and the host limiter.
 #[derive(Clone)]
 pub(crate) struct Lookups {
     pub(crate) catalogs: CatalogsByTarget,
@@ -57,18 +57,18 @@ pub(crate) struct BranchSlot {
     pub(crate) order: BranchOrder,
     pub(crate) incarnation: Incarnation,
     pub(crate) handle: BranchHandle,
-    /// One for the life of the writer, so that sources recognise the place.
+    /// The same sink for the writer's lifetime, so that sources can recognise the destination.
     pub(crate) sink: Arc<BranchSink>,
     pub(crate) view: Reader<BranchView>,
     pub(crate) inspection: Arc<Inspection>,
     pub(crate) cancel: CancellationToken,
-    /// Ends the conversations with the Git server at once, unlike `cancel`.
+    /// Aborts Git sessions immediately, unlike `cancel`.
     pub(crate) calls: CancellationToken,
     pub(crate) started: Instant,
     pub(crate) retiring: bool,
-    /// What its journal encrypts sensitive content with.
+    /// Key for sensitive content in the journal.
     pub(crate) journal_key: Publisher<Option<JournalKey>>,
-    /// What to start once this one has drained.
+    /// The order to start once this writer has drained.
     pub(crate) successor: Option<BranchOrder>,
 }
 
@@ -83,8 +83,7 @@ pub(crate) struct SourceSlot {
     pub(crate) started: Instant,
 }
 
-/// Prepares a branch writer. The actor is returned to be run by whoever supervises it; `calls` ends its
-/// conversations with the Git server.
+/// Creates a branch writer and returns the actor for the supervisor to run. `calls` aborts its Git sessions.
 pub(crate) fn enlist_branch(
     order: &BranchOrder,
     incarnation: Incarnation,

@@ -11,25 +11,24 @@ use serde::{Deserialize, Serialize};
 use crate::message::TargetConfig;
 use crate::state::{Draft, PendingWrite, WriteId};
 
-/// What one cycle is asked to do.
+/// Input of one Git cycle.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CycleRequest {
-    /// Whether the base may be planned on before the remote was asked.
+    /// Whether planning may use the cached base without reading the remote's refs first.
     pub trusted: bool,
-    /// The tip that the machine knows, to tell somebody else's commits from ours.
+    /// The last known tip, used to distinguish external commits from ours.
     pub known_tip: Option<CommitId>,
     /// Pushes that were never answered, oldest first: find out whether they landed.
     #[serde(default)]
     pub unanswered: Vec<Unanswered>,
-    /// Pushes of an earlier writer that may land: find out which of them have, and then do nothing else.
+    /// Pushes of a previous writer that may have landed. The cycle determines which did, and then does nothing else.
     pub doubtful: Vec<Unanswered>,
-    /// How long the cycle may take before it stops starting over, in milliseconds.
+    /// Time after which the cycle stops retrying, in milliseconds.
     pub budget: Millis,
-    /// Whether what is decided may be pushed now.
+    /// Whether planned writes may be pushed now.
     pub publish: bool,
-    /// Whether to look at the remote even when there is nothing to write.
+    /// Whether to read the remote's refs even if there is nothing to write.
     pub ls_remote: bool,
-    /// Who commits.
     pub committer: Signature,
     /// Every target on the branch, as it is configured now.
     pub targets: Vec<Arc<TargetConfig>>,
@@ -42,23 +41,23 @@ pub struct CycleRequest {
     pub saves: Vec<crate::save::SaveWrite>,
 }
 
-/// What one cycle came to.
+/// Result of one Git cycle.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct CycleOutcome {
-    /// Where the branch is, if that was proved.
+    /// The branch's position, if the cycle confirmed it.
     pub base: Option<ProvedBase>,
-    /// The tip, if it is neither known nor ours: somebody else has pushed.
+    /// The tip, if it is a new external commit.
     pub foreign: Option<CommitId>,
-    /// How many pushes of the cycle found the branch elsewhere.
+    /// Number of pushes that failed because the branch had moved.
     #[serde(default)]
     pub lost_races: u32,
-    /// Folders that were looked at.
+    /// Results of folder scans.
     pub folders: Vec<FolderScan>,
-    /// Pending writes that were made again on a newer tip.
+    /// Pending writes that were reapplied to a newer tip.
     pub replayed: Vec<Replay>,
     /// Drafts that were decided, in order; the rest waits.
     pub drafts: Vec<DraftOutcome>,
-    /// What reached the remote.
+    /// The writes that reached the remote.
     pub published: Option<Published>,
     /// Why commits were fetched, once for each fetch.
     pub fetches: Vec<FetchReason>,
@@ -73,18 +72,18 @@ pub struct CycleOutcome {
 pub enum FetchReason {
     /// The local store was empty.
     Initial,
-    /// A look, because one was due or asked for, found commits of somebody else.
+    /// A scheduled or requested ls-remote found external commits.
     Refresh,
     /// A push found that the branch had moved.
     Moved,
-    /// The local store had grown and was begun anew.
+    /// The local store had grown too large and was replaced.
     Renewal,
-    /// A push that was never answered was looked for in history that the store lacked.
+    /// History was deepened to search for an unanswered push.
     Unanswered,
 }
 
 impl FetchReason {
-    /// Returns the text that metrics use.
+    /// Returns the metric label value.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Initial => "initial",
@@ -96,27 +95,26 @@ impl FetchReason {
     }
 }
 
-/// Where the branch is on the remote.
+/// The branch's confirmed position on the remote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProvedBase {
     /// The tip, or `None` while the branch is not there.
     pub commit: Option<CommitId>,
-    /// What proved it.
+    /// How the position was confirmed.
     pub by: ProvedBy,
-    /// What the branch would be created from, while it is not there.
+    /// The parent branch, while the branch does not exist.
     pub parent: Option<ParentView>,
 }
 
-/// What a look at a folder found.
+/// Result of scanning a folder.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct FolderScan {
-    /// Whose folder.
     pub target: TargetKey,
-    /// The commit that was looked at; `None` before a first one.
+    /// The scanned commit; `None` if there is no commit yet.
     pub commit: Option<CommitId>,
     /// Whether the folder can be written.
     pub state: FolderState,
-    /// Which kustomization governs it; `None` where there is no folder to look into.
+    /// The kustomization that governs the folder; `None` if there is no folder to scan.
     pub layout: Option<Layout>,
     /// Its encrypted files with outdated recipients.
     #[serde(default)]
@@ -128,114 +126,110 @@ pub struct FolderScan {
 pub struct Unanswered {
     /// The commit that was sent.
     pub commit: CommitId,
-    /// The tip that it was sent on, below which it cannot be.
+    /// The tip that the push was based on; the commit cannot be older than it.
     pub on: Option<CommitId>,
-    /// The last write in it, with which those before it were sent; `None` for a push of an earlier writer.
+    /// The last write in the push, which also contains all earlier ones; `None` for a previous writer's push.
     #[serde(default)]
     pub through: Option<WriteId>,
 }
 
-/// What became of a pending write on a newer tip.
+/// Result of reapplying a pending write to a newer tip.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Replay {
-    /// Which write.
     pub id: WriteId,
-    /// The write as it is now; `None` when the newer tip holds all of it, or nothing of it has a place there.
+    /// The updated write; `None` if the newer tip already contains all of it, or all of it was refused.
     pub write: Option<PendingWrite>,
-    /// What of it was refused on the newer tip; all of scope folder when the folder itself was.
+    /// Refusals on the newer tip. All have folder scope if the folder itself was refused.
     pub refusals: Vec<Refusal>,
 }
 
-/// What became of one draft.
+/// A draft's id and planning result.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct DraftOutcome {
-    /// Which draft.
     pub id: WriteId,
-    /// What became of it.
     pub result: DraftResult,
 }
 
-/// What became of one draft.
+/// Result of planning one draft.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum DraftResult {
     /// The folder was refused as a whole, with every issue.
     FolderRefused(Vec<Refusal>),
     /// The target is suspended, so nothing was planned.
     Suspended,
-    /// Each object was judged.
+    /// Each object was classified.
     Classified(Box<Verdict>),
 }
 
-/// How the objects of a draft were judged.
+/// Classification of a draft's objects.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Verdict {
-    /// What was committed; `None` when nothing differs from the branch.
+    /// The committed write; `None` if nothing differs from the branch.
     pub write: Option<PendingWrite>,
     /// Objects that could not be written.
     #[serde(with = "crate::record::as_pairs")]
     pub refused: BTreeMap<ResourceId, Refusal>,
     /// Objects that are gone and whose documents the prune mode kept.
     pub retained: BTreeSet<ResourceId>,
-    /// What is counted of the rest.
+    /// Counts for the remaining objects.
     pub tally: Tally,
 }
 
-/// What reached the remote.
+/// The writes that reached the remote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Published {
     /// The tip that the remote has now.
     pub tip: CommitId,
     /// Every pending write up to this one is on the remote.
     pub through: WriteId,
-    /// Whether the server answered the push, or a look found the commit there.
+    /// Whether the push response or a later fetch confirmed the commit.
     pub by: ProvedBy,
 }
 
-/// Why a cycle could not do what it was asked.
+/// The error that ended a cycle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CycleError {
-    /// What kind of trouble.
     pub kind: PublicationErrorKind,
-    /// What happened, safe to show.
+    /// Error message, safe to show to users.
     pub message: String,
-    /// The least wait that the server asked for, in milliseconds.
+    /// Minimum retry delay requested by the server, in milliseconds.
     pub not_before: Option<Millis>,
     /// The push that was sent and not answered.
     pub unanswered: Option<Unanswered>,
 }
 
-/// Counts of what was decided. Nothing in it says which object.
+/// Counts of planning results, without object identities.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tally {
-    /// Documents by type and by what became of them; refused and retained ones are counted by their objects.
+    /// Documents by type and outcome. Refused and retained ones are counted from their objects instead.
     #[serde(with = "crate::record::as_pairs")]
     pub documents: BTreeMap<(TypeId, DocumentOutcome), u64>,
-    /// New documents by type and by what chose their place.
+    /// New documents by type and by the rule that chose their path.
     #[serde(with = "crate::record::as_pairs")]
     pub placements: BTreeMap<(TypeId, PlacementSource), u64>,
     /// New files by whether a kustomization lists them.
     #[serde(with = "crate::record::as_pairs")]
     pub listings: BTreeMap<Listing, u64>,
-    /// Why each document that was encrypted was.
+    /// Encrypted documents by reason.
     #[serde(with = "crate::record::as_pairs")]
     pub encrypted: BTreeMap<EncryptReason, u64>,
 }
 
-/// What became of a document whose object was neither refused nor retained.
+/// Outcome for a document whose object was neither refused nor retained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DocumentOutcome {
     /// It was written.
     Written,
-    /// It was taken out because its object was seen to go.
+    /// Removed because its object's deletion was observed.
     DeletedLive,
-    /// It was taken out because a snapshot lacks its object.
+    /// Removed because a snapshot lacks its object.
     DeletedSweep,
-    /// It says already what is live.
+    /// Already matches the live object.
     Unchanged,
 }
 
 impl DocumentOutcome {
-    /// Returns the text that metrics use.
+    /// Returns the metric label value.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Written => "written",

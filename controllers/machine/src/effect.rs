@@ -1,4 +1,4 @@
-//! What the machine wants done. The shell does it without deciding anything.
+//! Effects that the state machine requests. The shell runs them without making decisions.
 
 use model::{BranchName, CommitId, GitBranchKey, Refusal, ResourceId, TargetKey, Uid};
 use serde::{Deserialize, Serialize};
@@ -6,54 +6,52 @@ use serde::{Deserialize, Serialize};
 use crate::cycle::CycleRequest;
 use crate::journal::Settled;
 
-/// One thing to do.
+/// An action for the shell to run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Effect {
-    /// Wait for a turn at the host, and say when it has come. Asked for once before each cycle.
+    /// Acquire a host permit and report when it is granted. Requested once before each cycle.
     RequestPermit,
-    /// Run one cycle in the turn that came, and report its outcome. Never asked for while another one runs.
+    /// Run one cycle with the granted permit and report its outcome. Never requested while another cycle runs.
     RunCycle(Box<CycleRequest>),
-    /// Tell people what happened.
+    /// Report an occurrence to users.
     Announce(Box<Occurrence>),
-    /// Accepted writes need nothing more. Each is settled once.
+    /// Mark accepted writes as settled. Each is settled once.
     Settle(Vec<Settled>),
-    /// Accepted changes were let go without being judged. Each is counted once.
+    /// Accepted changes were dropped before planning. Each is counted once.
     Dropped(Dropped),
     /// The machine has ended; this many writes could not be published.
     Stopped {
-        /// Writes that were decided or open and are given up.
+        /// Number of planned or open writes that were abandoned.
         unpublished: usize,
     },
 }
 
-/// Accepted changes that were let go without being judged. A snapshot brings their state, and not their authors.
+/// Accepted changes that were dropped before planning. A snapshot restores their state but not their authors.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dropped {
     /// The target that they were for.
     pub target: TargetKey,
-    /// Why.
     pub why: DropReason,
-    /// How many.
     pub count: u64,
 }
 
-/// Why accepted changes were let go.
+/// Reason for dropping accepted changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DropReason {
-    /// An earlier writer accepted them for another folder than their target has now.
+    /// A previous writer accepted them, and their target's folder has changed since.
     FolderChanged,
-    /// An earlier writer accepted them, and their target did not come back in time.
+    /// A previous writer accepted them, and their target did not come back in time.
     TargetMissing,
     /// Their target had left the branch before they arrived.
     TargetGone,
     /// Their target is suspended.
     Suspended,
-    /// Their `GitBranch` is gone, or gave its branch up.
+    /// Their `GitBranch` was deleted or released its branch.
     BranchGivenUp,
 }
 
 impl DropReason {
-    /// Returns the text that metrics use.
+    /// Returns the metric label value.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::FolderChanged => "folder_changed",
@@ -64,7 +62,7 @@ impl DropReason {
         }
     }
 
-    /// Says whether authors are lost that nobody meant to lose. The others follow from what somebody has just asked for.
+    /// Returns whether authors were lost unintentionally. The other reasons follow directly from a user's action.
     pub fn is_loss(self) -> bool {
         match self {
             Self::FolderChanged | Self::TargetMissing | Self::BranchGivenUp => true,
@@ -73,25 +71,23 @@ impl DropReason {
     }
 }
 
-/// Something that people want to hear about, once.
+/// Something to report to users, once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Occurrence {
     /// A commit is on the remote.
     Published {
         /// The target whose folder it changed.
         target: TargetKey,
-        /// The commit.
         commit: CommitId,
-        /// The branch.
         branch: BranchName,
         /// The first line of its message.
         subject: String,
-        /// The objects that it changed, at most as many as a person reads.
+        /// The changed objects, truncated to a readable number.
         objects: Vec<ResourceId>,
         /// How many objects it changed.
         count: usize,
     },
-    /// A pushed commit replaced changes of somebody else's commit that the cluster was not seen to have.
+    /// A pushed commit overwrote changes of an external commit that were never observed in the cluster.
     Overwritten {
         /// The target whose folder it changed.
         target: TargetKey,
@@ -107,11 +103,10 @@ pub enum Occurrence {
         /// Why, and what to do.
         refusal: Refusal,
     },
-    /// A `GitBranch` went with accepted changes that were neither published nor refused.
+    /// A `GitBranch` was removed with accepted changes that were neither published nor refused.
     GivenUp {
-        /// The `GitBranch`.
         branch: GitBranchKey,
-        /// Its incarnation.
+        /// Its UID.
         uid: Uid,
         /// How many changes.
         count: u64,

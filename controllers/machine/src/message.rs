@@ -1,4 +1,4 @@
-//! What the branch writer is told. Closed enums: whoever adds a case decides what every state does with it.
+//! Inputs of the state machine. The enums are closed, so a new case must be handled in every state.
 
 use std::collections::BTreeSet;
 
@@ -11,35 +11,34 @@ use crate::commit_message::MessageTemplates;
 use crate::cycle::CycleOutcome;
 use crate::journal::{DeliveryNumber, RecoveredDelivery, Sent};
 
-/// One thing that happens to the machine.
+/// An input to the state machine.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Event {
-    /// An earlier writer left accepted writes unsettled. Comes before everything else, if at all.
+    /// A previous writer left unsettled writes. If it occurs, this is the first event.
     Recovered {
         /// The writes, in order.
         deliveries: Vec<RecoveredDelivery>,
-        /// Commits that were sent with some of them and whose fate is not known, in order.
+        /// Commits that were sent with some of these writes and may or may not have landed, in order.
         sent: Vec<Sent>,
         /// The saves whose outcome was not reported, in order.
         #[serde(default)]
         saves: Vec<crate::save::AcceptedSave>,
     },
-    /// A message that arrived at the given moment. What was due before it is done first.
+    /// A message arrived. Deadlines that were due before its arrival are handled first.
     Received {
         /// When it arrived, which may be before it is served.
         arrived: Now,
-        /// The message.
         message: BranchMessage,
     },
     /// The next deadline has come.
     Deadline,
-    /// The turn at the host that was asked for has come: a cycle may run.
+    /// The requested host permit was granted, so a cycle may run.
     PermitGranted,
     /// The cycle that was running has ended.
     CycleDone(Box<CycleOutcome>),
-    /// The cycle that was running broke down; its local store is gone.
+    /// The running cycle crashed and its local store is lost.
     CycleLost,
-    /// The process stops: publish what is decided and end.
+    /// The process is shutting down: publish the remaining writes and stop.
     ShutDown,
 }
 
@@ -48,48 +47,44 @@ pub enum Event {
 pub enum BranchMessage {
     /// A change of one object.
     Deliver(Box<Accepted>),
-    /// The complete set of one collection.
+    /// A snapshot of one collection.
     Snapshot(Box<Snapshot>),
     /// A target is on the branch, with these settings from now on.
     ConfigureTarget(Box<TargetConfig>),
-    /// A target is no longer on the branch. What was decided for it is still published.
+    /// A target has left the branch. Its planned writes are still published.
     WithdrawTarget(TargetKey),
-    /// The collection no longer feeds the target. What is known of it no longer counts.
+    /// The collection no longer feeds the target, so its state is discarded.
     ForgetCollection {
-        /// Which target.
         target: TargetKey,
-        /// What was watched for it.
         collection: Collection,
     },
-    /// Whose name the commits carry as committer from now on.
+    /// Sets the committer of later commits.
     UseCommitter(Signature),
-    /// The credential or the remote's address book changed: try at once.
+    /// The credential or the remote's connection settings changed: retry immediately.
     CredentialChanged,
-    /// Somebody says that the branch was pushed to.
+    /// A push notice for the branch was received.
     PushNotice,
     /// A request to commit one author's window now.
     Save(crate::save::AcceptedSave),
     /// The outcome of this save has been reported and can be dropped.
     ForgetSave(model::Uid),
-    /// Look at the remote and at the folders again.
+    /// Read the remote's refs and scan the folders again.
     Refresh,
-    /// The branch is given up: publish or refuse what is left, then end.
+    /// The branch is being released: publish or refuse the remaining writes, then stop.
     Retire,
 }
 
-/// A change that the branch has taken: it is settled one day, and until then it is in the journal.
+/// An accepted change. It stays in the journal until it is settled.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Accepted {
     /// Its number on this branch.
     pub number: DeliveryNumber,
-    /// The change.
     pub delivery: Delivery,
 }
 
-/// What the branch writer has to know of one `GitTarget`.
+/// The settings of one `GitTarget` that the branch writer needs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct TargetConfig {
-    /// Which target.
     pub key: TargetKey,
     /// The folder that it owns.
     pub folder: FolderPath,
@@ -99,30 +94,30 @@ pub struct TargetConfig {
     pub prune: manifests::PruneMode,
     /// Whether documents carry their namespace; `None` infers it for each document.
     pub serialize_namespace: Option<bool>,
-    /// The namespaces that its rules select from, where documents may not carry theirs; `None` stands for all.
+    /// The namespaces that its rules select from, for documents that may omit theirs; `None` means all.
     #[serde(default)]
     pub source_namespaces: BTreeSet<Option<Namespace>>,
-    /// Where new documents go.
+    /// Placement rules for new documents.
     pub placement: manifests::Placement,
     /// What may be written in a kustomize folder beyond documents and entries.
     #[serde(default)]
     pub kustomize: manifests::kustomize::WriteOptions,
-    /// How its commits are worded.
+    /// Its commit message templates.
     #[serde(default)]
     pub wording: MessageTemplates,
-    /// Names for whom its sensitive objects are encrypted; `None` refuses them. Shows no private key, and is
-    /// another one when the keys are.
+    /// Identifies its encryption keys without revealing a private key, and changes when they do. With `None`, sensitive
+    /// objects are refused.
     pub encryption: Option<String>,
     /// Whether no new commit is planned for it.
     pub suspended: bool,
 }
 
-/// When a commit window closes.
+/// The timers that close a commit window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitWindow {
-    /// After this much silence. Zero commits every change on its own.
+    /// Idle timeout. Zero commits every change separately.
     pub idle: Millis,
-    /// This long after it opened, however much keeps arriving.
+    /// Maximum duration from opening, regardless of activity.
     pub longest: Millis,
 }
 
@@ -136,7 +131,7 @@ impl BranchMessage {
         }
     }
 
-    /// Says whether the message carries content, so it needs room in the buffer.
+    /// Returns whether the message carries content, so it needs room in the buffer.
     pub fn is_payload(&self) -> bool {
         matches!(self, Self::Deliver(_) | Self::Snapshot(_))
     }

@@ -1,8 +1,7 @@
-//! Writes down what the machine was fed, so that a run can be replayed.
+//! The step record: the state machine's inputs and effects, for replaying a run.
 //!
-//! Each line holds one moment, one event and the effects that followed. The content of objects is left out:
-//! the machine decides on identities, digests and sizes only, so a replay of the record comes to the same
-//! effects without knowing a single value.
+//! Each line contains a time, an event and the resulting effects. Object content is omitted: the state machine uses
+//! only identities, digests and sizes, so a replay gives the same effects without it.
 
 use std::sync::Arc;
 
@@ -19,11 +18,8 @@ use crate::state::{BranchIdentity, Draft, DraftKind, PendingWrite, Settings};
 pub enum Line {
     /// The first line of each branch writer.
     Started {
-        /// Who it works for.
         identity: BranchIdentity,
-        /// How it behaves.
         settings: Settings,
-        /// Who commits.
         committer: model::Signature,
     },
     /// One step.
@@ -34,7 +30,7 @@ pub enum Line {
         now: Now,
         /// The event, without content.
         event: Event,
-        /// What the machine answered, without content.
+        /// The resulting effects, without content.
         effects: Vec<Effect>,
     },
 }

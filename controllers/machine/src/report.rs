@@ -1,4 +1,4 @@
-//! What readers may know of the machine, derived from its state and from nothing else.
+//! Derives the published branch view from the state machine's state alone.
 
 use board::{
     BaseView, BranchView, FolderState, JournalState, PendingView, Publication, TargetView,
@@ -51,7 +51,7 @@ fn window(state: &BranchState, window: &OpenWindow) -> WindowView {
     }
 }
 
-/// Converts a monotonic moment into wall time, seen from a moment that is known on both clocks.
+/// Converts a monotonic time to wall time, using a moment that is known on both clocks.
 fn wall_at(known: Now, monotonic: Millis) -> Millis {
     known
         .wall
@@ -130,8 +130,8 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
     }
 }
 
-/// Counts the objects of a draft that are certainly not on the remote. A snapshot counts none: before it is
-/// decided nobody knows what it changes.
+/// Counts the objects of a draft that are certainly not on the remote. A snapshot counts as zero, because its changes
+/// are unknown until it is planned.
 fn unpublished_objects(draft: &Draft) -> usize {
     match draft.kind {
         DraftKind::Window { .. } => draft.len(),

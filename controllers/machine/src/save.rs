@@ -28,7 +28,7 @@ pub struct Save {
     pub window: SaveWindow,
     /// Whether the message is recorded in an empty commit when there is nothing to commit.
     pub commit_empty: bool,
-    /// Whether an earlier writer may have pushed it. A writer that has no record of it then fails it.
+    /// Whether a previous writer may have pushed it. A writer that has no record of it then fails it.
     pub resume_only: bool,
 }
 
@@ -39,7 +39,7 @@ pub struct SaveWindow {
     pub next: bool,
     /// How long it waits for a window.
     pub attach_timeout: Millis,
-    /// The silence after which the window closes.
+    /// Idle time after which the window closes.
     pub idle_timeout: Option<Millis>,
     /// The time from the attach after which the window closes.
     pub max_duration: Millis,
@@ -52,14 +52,13 @@ pub struct AcceptedSave {
     pub number: DeliveryNumber,
     /// When it arrived, in wall time.
     pub arrived: Millis,
-    /// The save.
     pub save: Arc<Save>,
 }
 
 /// The status of every save that a branch writer knows.
 pub type SaveStatuses = BTreeMap<Uid, SaveStatus>;
 
-/// How far a save has come.
+/// Progress of a save.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SaveStatus {
     /// No window of its author has opened yet.
@@ -78,7 +77,6 @@ pub enum SaveStatus {
 /// How a save ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SaveOutcome {
-    /// The result.
     pub result: SaveResult,
     /// The commit on the remote that has its message, empty or not.
     pub commit: Option<CommitId>,
@@ -104,9 +102,7 @@ pub enum SaveResult {
 /// The outcome that a save has if the push that carries it lands.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SentSave {
-    /// The save.
     pub uid: Uid,
-    /// Its outcome.
     pub outcome: SaveOutcome,
 }
 
@@ -115,7 +111,6 @@ pub struct SentSave {
 pub struct SaveWrite {
     /// The draft or pending write.
     pub write: WriteId,
-    /// The save.
     pub accepted: AcceptedSave,
     /// `false` for the empty draft of a save that found no window.
     pub had_window: bool,
@@ -157,7 +152,7 @@ impl SaveWrite {
     }
 }
 
-/// Words the first refusal and counts the others.
+/// Describes the first refusal and counts the others.
 pub(crate) fn describe_refusals<'a>(
     refusals: impl IntoIterator<Item = &'a Refusal>,
 ) -> Option<String> {

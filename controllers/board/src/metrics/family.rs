@@ -7,38 +7,37 @@ use prometheus::core::{Collector, Desc, Metric};
 use prometheus::proto::{LabelPair, Metric as Sample, MetricFamily, MetricType};
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, Opts};
 
-/// Most series that one family holds. The next ones share the overflow series.
+/// Maximum number of series per family. Further series share the overflow series.
 pub const MAX_SERIES: usize = 15_000;
 
-/// The label, with the value `true`, of the series that takes everything beyond the cap.
+/// Label, with the value `true`, that marks the overflow series.
 pub const OVERFLOW_LABEL: &str = "otel_metric_overflow";
 
-/// What a family is and when to look at it. The number of labels is part of the type, so a series cannot
-/// be asked for with one label too few.
+/// Definition of a metric family. The label count is part of the type, so a missing label is a compile error.
 #[derive(Debug, Clone, Copy)]
 pub struct FamilySpec<const N: usize> {
-    /// The name without the prefix of the product.
+    /// The name without the product prefix.
     pub name: &'static str,
     /// The labels, in the order in which their values are given.
     pub labels: [&'static str; N],
-    /// What it counts or shows.
+    /// Help text.
     pub meaning: &'static str,
-    /// When a person should act on it.
+    /// Advice on when to act.
     pub act: &'static str,
 }
 
-/// A kind of metric that a family can be made of.
+/// A metric type that a family can contain.
 pub trait FamilyKind: Metric + Sized + 'static {
-    /// What a kind needs to know beside the name: the buckets of a histogram, otherwise nothing.
+    /// Extra construction parameters: the buckets for a histogram, otherwise nothing.
     type Shape: Clone + Send + Sync + 'static;
 
     /// The type in the exposition.
     const TYPE: MetricType;
 
-    /// Makes one series without labels; the family adds them when it is read.
+    /// Creates one unlabelled series; the family adds labels at collection time.
     ///
     /// # Errors
-    /// Returns what is wrong with the name or the shape.
+    /// Fails if the name or the shape is invalid.
     fn build(name: &str, meaning: &str, shape: &Self::Shape) -> prometheus::Result<Self>;
 }
 
@@ -79,9 +78,9 @@ struct Shared<M: FamilyKind, const N: usize> {
     desc: Desc,
     cap: usize,
     overflow: M,
-    // A lock, because any thread may count and the cap has to be judged together with the insertion. It is
-    // held for one map operation. The library's own vectors are not used: they join label values without a
-    // separator, so the pairs ("a", "bc") and ("ab", "c") would share one series.
+    // A lock, because any thread may record and the cap must be checked atomically with the insertion. It is held for
+    // one map operation. The library's own vectors are not used: they join label values without a separator, so the
+    // pairs ("a", "bc") and ("ab", "c") would share one series.
     series: Mutex<Series<M, N>>,
 }
 
@@ -120,8 +119,8 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
         })
     }
 
-    /// Returns the series with these label values and makes it where it does not exist. At the cap every
-    /// new series is the overflow series.
+    /// Returns the series with these label values, creating it if needed. At the cap, new label values get the overflow
+    /// series.
     pub fn with(&self, values: [&str; N]) -> M {
         let mut series = self.series();
         let key = values.map(Box::from);
@@ -142,13 +141,13 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
         made
     }
 
-    /// Ends a series, for an object that was deleted.
+    /// Removes the series of a deleted object.
     pub fn forget(&self, values: [&str; N]) {
         self.series().by_labels.remove(&values.map(Box::from));
     }
 
     fn series(&self) -> MutexGuard<'_, Series<M, N>> {
-        // A panic elsewhere cannot leave the map half changed, so a poisoned lock is as good as any.
+        // A panic cannot leave the map half updated, so poisoning is ignored.
         self.shared
             .series
             .lock()

@@ -1,9 +1,8 @@
-//! Metric families that cannot grow without bound, and the list from which the reference is printed.
+//! Metric families with bounded cardinality, and the data for the metrics reference.
 //!
-//! A crate registers its families through a [`Registrar`] and keeps the [`Family`] handles by value. Every
-//! family has a cap on its series; what comes later is counted in one overflow series. A gauge about a
-//! work loop is not kept but read when somebody asks ([`Registrar::observe`]), so it never shows the last
-//! healthy moment of a loop that is stuck. Read [`family`] first, then [`registrar`].
+//! A crate registers its families through a [`Registrar`] and keeps the [`Family`] handles by value. Each family caps
+//! its series and counts the excess in one overflow series. Gauges about a work loop are computed at scrape time
+//! ([`Registrar::observe`]), so a stuck loop cannot keep reporting its last healthy value.
 
 pub mod family;
 pub mod registrar;

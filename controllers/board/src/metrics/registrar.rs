@@ -1,4 +1,4 @@
-//! Registers families and remembers what they mean.
+//! Registration of metric families and their documentation.
 
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::{Gauge, Metric as Sample, MetricFamily, MetricType};
@@ -8,32 +8,30 @@ use super::family::{
     Family, FamilyKind, FamilySpec, MAX_SERIES, OVERFLOW_LABEL, family_of, labelled,
 };
 
-/// A family that could not be registered: its name is taken, or is no legal name.
+/// A family's name is already registered or invalid.
 #[derive(Debug, thiserror::Error)]
 #[error("the metric family {name} cannot be registered")]
 pub struct RegisterError {
-    /// The name of the family.
     pub name: &'static str,
     #[source]
     source: prometheus::Error,
 }
 
-/// What the reference says about one family.
+/// One row of the metrics reference.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FamilyRow {
     /// The full name, with the prefix.
     pub name: String,
     /// `counter`, `gauge` or `histogram`.
     pub kind: &'static str,
-    /// The labels.
     pub labels: Vec<&'static str>,
-    /// What it counts or shows.
+    /// Help text.
     pub meaning: &'static str,
-    /// When a person should act on it.
+    /// Advice on when to act.
     pub act: &'static str,
 }
 
-/// Takes the families of every crate while the program starts.
+/// Collects the metric families of all crates at startup.
 #[derive(Debug)]
 pub struct Registrar {
     prefix: &'static str,
@@ -56,7 +54,7 @@ impl Registrar {
     /// Adds a family of counters.
     ///
     /// # Errors
-    /// Returns the name when it is taken or not legal.
+    /// Fails if the name is already registered or invalid.
     pub fn counter<const N: usize>(
         &mut self,
         spec: FamilySpec<N>,
@@ -67,7 +65,7 @@ impl Registrar {
     /// Adds a family of gauges that are set at the step they describe.
     ///
     /// # Errors
-    /// Returns the name when it is taken or not legal.
+    /// Fails if the name is already registered or invalid.
     pub fn gauge<const N: usize>(
         &mut self,
         spec: FamilySpec<N>,
@@ -78,7 +76,7 @@ impl Registrar {
     /// Adds a family of histograms.
     ///
     /// # Errors
-    /// Returns the name when it is taken or not legal.
+    /// Fails if the name is already registered or invalid.
     pub fn histogram<const N: usize>(
         &mut self,
         spec: FamilySpec<N>,
@@ -87,10 +85,10 @@ impl Registrar {
         self.family(spec, buckets, "histogram")
     }
 
-    /// Adds a family of gauges whose values are read at the moment of a scrape.
+    /// Adds a family of gauges that are computed at scrape time.
     ///
     /// # Errors
-    /// Returns the name when it is taken or not legal.
+    /// Fails if the name is already registered or invalid.
     pub fn observe<const N: usize>(
         &mut self,
         spec: FamilySpec<N>,
@@ -110,7 +108,7 @@ impl Registrar {
         self.register(&spec, "gauge", Box::new(Observed { spec, desc, read }))
     }
 
-    /// Ends the registration: the registry to read from, and the rows of the reference by name.
+    /// Returns the registry and the reference rows, sorted by name.
     pub fn finish(mut self) -> (Registry, Vec<FamilyRow>) {
         self.rows.sort_by(|one, other| one.name.cmp(&other.name));
         (self.registry, self.rows)
@@ -153,7 +151,7 @@ impl Registrar {
     }
 }
 
-/// The values of one family at the moment of a scrape.
+/// The values of one family at scrape time.
 #[derive(Debug)]
 pub struct Observations<const N: usize> {
     labels: [&'static str; N],
@@ -162,7 +160,7 @@ pub struct Observations<const N: usize> {
 }
 
 impl<const N: usize> Observations<N> {
-    /// Adds one value. Beyond the cap values are only counted, because a sum of gauges means nothing.
+    /// Adds one value. Values beyond the cap are only counted, because a sum of gauges is meaningless.
     pub fn add(&mut self, values: [&str; N], value: f64) {
         if self.samples.len() >= MAX_SERIES {
             self.left_out += 1;

@@ -6,9 +6,9 @@
 
 use super::order::Cycle;
 
-/// How many objects the first retry carries at most.
+/// Maximum number of objects in the first retry.
 const FIRST_RETRY_OBJECTS: usize = 32;
-/// How many times smaller each further lost race makes a batch.
+/// Factor by which each further lost race shrinks the batch.
 const SHRINK_FACTOR: usize = 4;
 
 impl Cycle<'_> {

@@ -1,4 +1,4 @@
-//! From what Git reports to what the machine waits out.
+//! Conversion of Git errors into the errors that the state machine retries.
 
 use board::PublicationErrorKind;
 use model::{
@@ -8,18 +8,17 @@ use repository::{RemoteError, StoreError};
 
 use super::CycleError;
 
-/// The longest wait that a server can ask for (D35).
+/// Upper limit on a retry delay that the server requests.
 const LONGEST_ASKED_WAIT: u64 = 60 * 60 * 1000;
 
-/// Says what a failure of the remote means for the branch. The text is the error's own, which is safe to
-/// show.
+/// Classifies a remote error. Its message is kept, as it is safe to show.
 pub(super) fn from_remote(error: &RemoteError) -> CycleError {
     let kind = match error {
         RemoteError::Unauthorized
         | RemoteError::Forbidden { .. }
         | RemoteError::SshKeyRefused { .. } => PublicationErrorKind::Credential,
         RemoteError::Store(_) | RemoteError::HistoryMissing => PublicationErrorKind::Store,
-        // A lock that somebody holds goes away as a race does.
+        // A held ref lock is transient, like a lost race.
         RemoteError::NotUpdated { .. } => PublicationErrorKind::Contended,
         _ => PublicationErrorKind::Unreachable,
     };
@@ -35,12 +34,12 @@ pub(super) fn from_remote(error: &RemoteError) -> CycleError {
     }
 }
 
-/// Says what a failure of the local store means: it is dropped and fetched again.
+/// Converts a local store error. The store will be dropped and fetched again.
 pub(super) fn from_store(error: &StoreError) -> CycleError {
     store_error(error.to_string())
 }
 
-/// Says what content that cannot be read means: the store is damaged, is dropped and fetched again.
+/// Converts a read error. The store is damaged and will be dropped and fetched again.
 pub(super) fn from_read(error: &ReadError) -> CycleError {
     store_error(error.source.to_string())
 }
@@ -49,7 +48,7 @@ pub(super) fn store_is_closed() -> CycleError {
     store_error("the local store is not open".to_owned())
 }
 
-/// Says what a commit means that is to be signed and cannot be: it waits, because an unsigned one may be refused or
+/// Builds the error for a commit that cannot be signed. The commit waits, because an unsigned one may be rejected or
 /// trusted less.
 pub(super) fn unsigned(message: String) -> CycleError {
     CycleError {
@@ -69,8 +68,8 @@ pub(super) fn store_error(message: String) -> CycleError {
     }
 }
 
-/// Says whether a failure is about what the commit holds at the folder's path, and not about the store. Then
-/// it refuses this one folder and nothing else on the branch.
+/// Returns a refusal if the error concerns the commit's content at the folder's path rather than the store. It affects
+/// only this folder, not the rest of the branch.
 pub(super) fn folder_refusal(error: &StoreError, folder: &FolderPath) -> Option<Refusal> {
     let (issue, remedy) = match error {
         StoreError::NotAFolder { .. } => (
@@ -79,7 +78,7 @@ pub(super) fn folder_refusal(error: &StoreError, folder: &FolderPath) -> Option<
         ),
         StoreError::Edit(_) => (
             IssueKind::WriteEscapesScope,
-            "remove what stands in the way, or give the target another path",
+            "remove the conflicting entry, or give the target another path",
         ),
         StoreError::Damaged { .. }
         | StoreError::UnknownCommit { .. }

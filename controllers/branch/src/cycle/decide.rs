@@ -1,4 +1,4 @@
-//! From a draft to a commit, or to the reason why not.
+//! Planning of drafts into commits or refusals.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::message::TargetConfig;
 use crate::state::{Draft, DraftKind, OverwrittenCommit, PendingWrite};
 
 impl Cycle<'_> {
-    /// Decides every draft that is not decided yet, in order, each on top of the one before.
+    /// Plans all undecided drafts in order, each on top of the previous one.
     pub(super) fn decide(&mut self) -> Result<(), CycleError> {
         for draft in self.request.drafts.clone() {
             if self
@@ -83,8 +83,8 @@ impl Cycle<'_> {
         }
     }
 
-    /// Returns the target's settings of this moment, unless it is another target by now that happens to have
-    /// the same name: a draft is never written into a folder that it was not meant for.
+    /// Returns the target's current settings, unless the name now belongs to a different target: a draft must never be
+    /// written into a folder that it was not meant for.
     fn planned_for(&self, draft: &Draft) -> Arc<TargetConfig> {
         let same = |target: &&Arc<TargetConfig>| {
             target.key == draft.target.key && target.folder == draft.target.folder
@@ -118,7 +118,7 @@ impl Cycle<'_> {
             tracing::warn!(
                 target = %target.key,
                 %commit,
-                "a commit has the built-in wording, because the template failed: {why}"
+                "using the default commit message because the template failed: {why}"
             );
         }
         let bytes = draft.bytes + message.text.len();
@@ -146,7 +146,7 @@ impl Cycle<'_> {
         Ok(Some(write))
     }
 
-    /// Looks at the folders of some targets as they are on the ground, without writing anything.
+    /// Scans the folders of these targets at the base commit, without writing.
     pub(super) fn scan_folders(&mut self, targets: &[Arc<TargetConfig>]) -> Result<(), CycleError> {
         for target in targets {
             let scan = self.scan(target)?;
@@ -273,7 +273,7 @@ pub(super) fn tree_edit(edit: &FileEdit) -> TreeEdit {
     }
 }
 
-/// Words the commit. Only what it changes is named: a refused object is not in it.
+/// Renders the commit message. It names only changed objects, not refused ones.
 fn message(
     draft: &Draft,
     target: &TargetConfig,
@@ -314,7 +314,7 @@ fn refused(outcome: &Outcome) -> BTreeMap<ResourceId, Refusal> {
     outcome.refusals().filter_map(of_object).collect()
 }
 
-/// Returns the objects whose documents stay although they are gone.
+/// Returns the deleted objects whose documents are retained.
 fn retained(outcome: &Outcome) -> BTreeSet<ResourceId> {
     outcome
         .retained

@@ -1,4 +1,4 @@
-//! What the Git job works with: the way to the remote, the local store, the folders of the targets.
+//! The resources of the Git job: the remote, the local store and the parsed target folders.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,26 +21,26 @@ use crate::journal::Sent;
 use crate::message::TargetConfig;
 use crate::state::{BranchIdentity, WriteId};
 
-/// How long a new store is not tried again after one could not be begun.
+/// Delay before retrying a failed store renewal.
 const RENEW_AGAIN: Duration = Duration::from_secs(60 * 60);
-/// The name of a store that is about to take the place of another.
+/// Name of a new store until it replaces the old one.
 const RENEWED: &str = "renewed";
 
-/// Knows which kinds the cluster of a target serves.
+/// Provides the kinds that a target's cluster serves.
 pub trait Catalogs: Send + Sync {
-    /// Returns the kinds, as they are known now.
+    /// Returns the currently known kinds.
     fn of(&self, target: &TargetKey) -> Arc<TypeCatalog>;
 
-    /// Returns what the cluster fills in by itself; as far as nothing is known of it, what every cluster does.
+    /// Returns the cluster's API server defaults, falling back to those common to all clusters.
     fn defaults(&self, _target: &TargetKey) -> Defaults {
         Defaults::builtin()
     }
 
-    /// Reads the same state of an object in another version of its type (D58); `None` where the cluster has no such
-    /// version, or that state no more. May block.
+    /// Reads the same state of an object in another API version; `None` if the cluster lacks that version or no longer
+    /// has that state. May block.
     ///
     /// # Errors
-    /// Says why the cluster cannot be asked.
+    /// Fails if the cluster cannot be queried.
     fn read_as(
         &self,
         _target: &TargetKey,
@@ -51,44 +51,43 @@ pub trait Catalogs: Send + Sync {
     }
 }
 
-/// Knows for whom each target's sensitive objects are encrypted, and what commits are signed with. Keys have a way of
-/// their own, because messages may be recorded.
+/// Provides each target's encryption keys and the commit signing key. Keys never travel in messages, because messages
+/// may be recorded.
 pub trait Keyring: Send + Sync {
-    /// Returns for whom, as it is known now; `None` refuses sensitive objects.
+    /// Returns the target's current encryption settings; with `None`, sensitive objects are refused.
     fn encryption(&self, target: &TargetKey) -> Option<Arc<Encryption>>;
 
-    /// Returns the key that commits are signed with from now on; `None` leaves them unsigned. Called before commits
-    /// are made; may block.
+    /// Returns the current signing key; `None` leaves commits unsigned. Called before committing; may block.
     ///
     /// # Errors
-    /// Says why there is no key although commits are to be signed. Nothing is committed then.
+    /// Fails if signing is configured but the key is unavailable. Nothing is committed then.
     fn signing(&self) -> Result<Option<Arc<SigningKey>>, String> {
         Ok(None)
     }
 }
 
-/// Is told of every push before its first byte goes out, so that a process that starts again can find out what became
-/// of it. Asked from the job, so it may block.
+/// Records every push before its first byte is sent, so that a restarted process can determine whether it landed.
+/// Called from the Git job, so it may block.
 pub trait Ledger: Send {
-    /// Notes a commit. Returns once the note lasts, or is known to be impossible.
+    /// Records a commit. Returns once the record is durable or is known to have failed.
     ///
     /// # Errors
-    /// Fails when nobody keeps the ledger any more: then nothing may be sent.
+    /// Fails if the ledger is closed, in which case nothing may be pushed.
     fn note(&self, sent: &Sent) -> Result<(), LedgerClosed>;
 }
 
-/// Nobody keeps the ledger any more.
+/// The ledger's owner has stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the branch writer has ended, so nothing is sent")]
+#[error("push cancelled: the branch writer has stopped")]
 pub struct LedgerClosed;
 
 /// Decides whether this process may push. Checked before every push.
 pub trait Fence: Send + Sync {
-    /// Says whether the process is certain that no other one has taken its branches over.
+    /// Returns whether the process is certain that no other one has taken its branches over.
     fn allows_push(&self) -> bool;
 }
 
-/// Owns everything that the Git job changes. Handed to the job by value and back.
+/// All mutable state of the Git job. It is moved into the job and returned when the job ends.
 pub struct GitContext {
     pub(super) identity: BranchIdentity,
     pub(super) remote: Box<dyn Remote>,
@@ -98,16 +97,16 @@ pub struct GitContext {
     pub(super) store: Option<Store>,
     pub(super) base_commit: Option<BaseCommit>,
     pub(super) projection: Option<Projection>,
-    /// What is known of each target's folder. Brought from commit to commit at the cost of what differs.
+    /// Parsed target folders, updated incrementally from commit to commit.
     pub(super) folders: Folders,
-    /// Before when no new store is begun, because that failed.
+    /// Earliest time to retry a failed store renewal.
     pub(super) renew_after: Option<Instant>,
-    /// Where pushes are noted; `None` notes nothing.
+    /// Records pushes; `None` disables recording.
     pub(super) ledger: Option<Box<dyn Ledger>>,
     /// `None` allows every push.
     pub(super) fence: Option<Arc<dyn Fence>>,
     pub(super) foreign_changes: super::overwrite::ForeignChanges,
-    /// What the views may read.
+    /// State published for the views.
     pub(super) inspection: Arc<Inspection>,
 }
 
@@ -116,7 +115,7 @@ pub struct GitContext {
 pub(super) struct Folders(BTreeMap<FolderPath, Folder>);
 
 impl Folders {
-    /// Plans on what a commit holds.
+    /// Plans against the files of a commit.
     pub(super) fn plan(
         &mut self,
         tree: FileTree<'_>,
@@ -140,7 +139,7 @@ impl Folders {
             .map_err(|error| from_read(&error))
     }
 
-    /// Checks what a commit holds, explains its issues, and plans nothing.
+    /// Validates a folder in a commit and explains its issues, without planning.
     pub(super) fn inspect(
         &mut self,
         tree: FileTree<'_>,
@@ -151,7 +150,7 @@ impl Folders {
             .map_err(|error| from_read(&error))
     }
 
-    /// Returns what is known of a folder.
+    /// Returns the cached state of a folder.
     pub(super) fn known(&mut self, path: &FolderPath) -> &mut Folder {
         self.0
             .entry(path.clone())
@@ -164,36 +163,36 @@ impl Folders {
     }
 }
 
-/// What sensitive objects of one write are sealed with.
+/// Encryption inputs for the sensitive objects of one write.
 pub(super) struct Keys {
     pub(super) encryption: Arc<Encryption>,
-    /// The moment of the write, which sealed files state as their last change.
+    /// Time of the write, which encrypted files record as their last modification.
     pub(super) encrypted_at: Now,
 }
 
-/// What is built on: the branch's tip, or its parent while the branch is not on the remote.
+/// The base for new commits: the branch's tip, or its parent's while the branch does not exist on the remote.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct BaseCommit {
     /// The branch's tip on the remote.
     pub tip: Option<CommitId>,
     /// The commit that the next one builds on; `None` starts a history.
     pub root: Option<CommitId>,
-    /// What the branch would be created from.
+    /// The parent from which the branch would be created.
     pub parent: Option<board::ParentView>,
 }
 
-/// The pending writes made into commits on one ground. Rebuilt on another, never patched.
+/// The pending writes as commits on one base commit. Rebuilt, never patched, when the base changes.
 pub(super) struct Projection {
     pub root: Option<CommitId>,
     pub writes: Vec<WriteId>,
     pub attempt: Attempt,
-    /// As whom the commits were made; `None` before the first.
+    /// Committer and signing key of the commits; `None` before the first.
     pub made_by: Option<MadeBy>,
-    /// What can be done on another ground without planning it.
+    /// Writes that can be reapplied to another base commit without planning.
     pub kept: BTreeMap<WriteId, Kept>,
 }
 
-/// As whom commits are made. Commits of another one are made anew.
+/// Committer and signing key. Commits are rebuilt when either changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct MadeBy {
     pub committer: Signature,
@@ -202,7 +201,7 @@ pub(super) struct MadeBy {
 }
 
 impl GitContext {
-    /// Sets the job up. Nothing is read or written before the first cycle.
+    /// Creates the context. No I/O happens before the first cycle.
     pub fn new(
         identity: BranchIdentity,
         remote: Box<dyn Remote>,
@@ -228,13 +227,13 @@ impl GitContext {
         }
     }
 
-    /// Publishes the base commit and the explanations of refusals there.
+    /// Publishes the base commit and refusal explanations to `inspection`.
     #[must_use]
     pub fn inspected_by(self, inspection: Arc<Inspection>) -> Self {
         Self { inspection, ..self }
     }
 
-    /// Publishes the commit that the next write builds on. Without a parent to start from there is none.
+    /// Publishes the commit that the next write builds on. There is none while the parent is missing.
     pub(super) fn publish_base(&self) {
         let base = self.base_commit.as_ref().filter(|base| {
             let state = base.parent.as_ref().map(|parent| parent.state);
@@ -244,7 +243,7 @@ impl GitContext {
         self.inspection.set_base(self.store.as_ref().zip(commit));
     }
 
-    /// Notes every push from now on.
+    /// Records every later push in the ledger.
     pub fn use_ledger(&mut self, ledger: Box<dyn Ledger>) {
         self.ledger = Some(ledger);
     }
@@ -254,7 +253,7 @@ impl GitContext {
         self.fence = Some(fence);
     }
 
-    /// Replaces the way to the remote.
+    /// Replaces the remote.
     pub fn use_remote(&mut self, remote: Box<dyn Remote>) {
         self.remote = remote;
     }
@@ -285,9 +284,9 @@ impl GitContext {
         self.store.as_mut().ok_or_else(store_is_closed)
     }
 
-    /// Begins a new store in place of one that has grown too much: nothing in a store is ever collected. The old one
-    /// stays until the new one holds what is built on, so a remote that cannot be reached takes nothing away.
-    /// Says whether it did.
+    /// Replaces an oversized store with a fresh one, since stores are never garbage collected. The old store stays
+    /// until the new one contains the base commit, so an unreachable remote loses nothing. Returns whether it was
+    /// replaced.
     pub(super) fn renew_worn_store(&mut self) -> bool {
         let (Some(store), Some(base_commit)) = (&self.store, &self.base_commit) else {
             return false;
@@ -301,18 +300,18 @@ impl GitContext {
         let branch = self.identity.key.clone();
         match self.fetch_beside(store.object_format(), &root) {
             Ok(()) => {
-                tracing::info!(%branch, "the local store had grown and was begun anew");
+                tracing::info!(%branch, "replaced the oversized local store with a fresh fetch");
                 true
             }
             Err(cycle_error) => {
-                tracing::warn!(%branch, "cannot begin a new local store: {}", cycle_error.message);
+                tracing::warn!(%branch, "cannot create a new local store: {}", cycle_error.message);
                 self.renew_after = Some(Instant::now() + RENEW_AGAIN);
                 false
             }
         }
     }
 
-    /// Fetches a commit into a new store and takes that one from now on.
+    /// Fetches a commit into a new store and switches to that store.
     fn fetch_beside(&mut self, format: ObjectFormat, root: &CommitId) -> Result<(), CycleError> {
         let beside = self.folder.join(RENEWED);
         remove_folder(&beside)?;
@@ -322,7 +321,7 @@ impl GitContext {
         drop(renewed);
         self.projection = None;
         self.store = None;
-        // Out of the old folder first, so that there is one store of this name at any time, or none.
+        // Move out of the old directory first, so that at most one store has this name at any time.
         let aside = self.folder.with_extension(RENEWED);
         remove_folder(&aside)?;
         move_folder(&beside, &aside)?;
@@ -344,8 +343,8 @@ impl GitContext {
         }
     }
 
-    /// Returns what is planned under for a target. `types` are those of the objects at hand: discovery may not
-    /// know them yet, or no more.
+    /// Returns the planning policy for a target. `types` are those of the objects being written, which discovery may
+    /// not know yet or any more.
     pub(super) fn policy(
         &self,
         target: &TargetConfig,
@@ -392,7 +391,7 @@ fn move_folder(from: &Path, to: &Path) -> Result<(), CycleError> {
     })
 }
 
-/// Removes a store, or whatever else stands in its place.
+/// Removes a store, or any other entry at its path.
 fn remove_folder(folder: &Path) -> Result<(), CycleError> {
     let removed = match std::fs::remove_dir_all(folder) {
         Err(error) if error.kind() == std::io::ErrorKind::NotADirectory => {

@@ -1,5 +1,5 @@
-//! What the Git job publishes for the views: the commit that it builds on, and the details of its
-//! refusals. Both hold content of objects, so they bypass the state machine and its step record.
+//! State that the Git job publishes for the views: its base commit and the details of its refusals. Both contain object
+//! content, so they bypass the state machine and its step record.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,14 +18,14 @@ use serde_json::Value;
 
 use super::cycle_error::folder_refusal;
 
-/// How many fields of one refusal are kept.
+/// Maximum number of fields kept per refusal.
 const MAX_DIFFERENCES: usize = 10;
-/// How many bytes of a value are kept.
+/// Maximum number of bytes kept per value.
 const MAX_VALUE: usize = 1024;
 /// The diff of a fix is left out if it is larger.
 const MAX_DIFF: usize = 32 << 10;
 
-/// What the Git job of one branch last published. Its locks are held only to copy or replace a pointer.
+/// The state last published by one branch's Git job. Its locks are held only to copy or replace a pointer.
 #[derive(Default)]
 pub struct Inspection {
     base: Mutex<Option<Arc<Base>>>,
@@ -41,7 +41,7 @@ pub struct Base {
 
 /// Why a folder of a commit cannot be read.
 pub enum Unreadable {
-    /// Something else stands at its path.
+    /// Its path is occupied by something other than a directory.
     Refused(Box<Refusal>),
     /// The local store failed.
     Store(String),
@@ -51,7 +51,7 @@ impl Base {
     /// Returns the entries of the commit.
     ///
     /// # Errors
-    /// Says why the folder cannot be planned on.
+    /// Fails if the folder cannot be read.
     pub fn files(&self, folder: &FolderPath) -> Result<Files, Unreadable> {
         match lock(&self.reader).snapshot(folder) {
             Ok(snapshot) => Ok(snapshot.files),
@@ -147,7 +147,7 @@ impl Inspection {
                     new.insert(one.id.clone(), explained(refusal, details));
                 }
             }
-            // The views show the first ones, so those of earlier plans give way from the end.
+            // The views show the first explanations, so those of earlier plans are evicted from the end.
             while next.objects.len() > MAX_EXPLAINED {
                 next.objects.pop_last();
             }

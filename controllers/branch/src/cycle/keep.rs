@@ -1,8 +1,8 @@
-//! Commits that keep their files on another ground.
+//! Reuse of commit content on a new base commit.
 //!
-//! A lost race moves the ground below every pending write. A write that edits documents of a folder that stands alone
-//! follows from the files that it edits and from nothing else, so where somebody else's commit left those files as
-//! they were, its commit is made again from what the earlier one holds. Everything else is planned anew.
+//! A lost race changes the base of every pending write. A write that only edits documents in a self-contained folder
+//! depends on nothing but the edited files. If the other commit left those files unchanged, the write's commit is
+//! rebuilt from its earlier content. Everything else is planned again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ use super::{CycleError, Replay};
 use crate::message::TargetConfig;
 use crate::state::{PendingWrite, WriteId};
 
-/// What the commit of one write did, where nothing but the files that it edits had a say in it.
+/// The edits of a write whose result depends only on the files that it edits.
 pub(super) struct Kept {
     files: Vec<EditedFile>,
     /// The objects, each with the file of its document.
@@ -34,25 +34,25 @@ struct EditedFile {
     after: ContentId,
 }
 
-/// An earlier projection, while another takes its place.
+/// The previous projection, while its replacement is built.
 pub(super) struct Earlier {
     attempt: Attempt,
     kept: BTreeMap<WriteId, Kept>,
-    /// What the commits made so far are on, as far as it is known.
+    /// The tree under the commits built so far, if known.
     base_commit: Option<Known>,
 }
 
-/// What the commits that were kept since are on.
+/// The tree on which the reused commits are built.
 struct Known {
     files: Files,
-    /// What they made of it.
+    /// Files that the reused commits changed.
     edited: BTreeMap<RepoPath, ContentId>,
-    /// Whether a folder stands alone in it.
+    /// Whether each folder is self-contained in this tree.
     alone: BTreeMap<FolderPath, bool>,
 }
 
 impl Kept {
-    /// Says whether the commit did all that the write asks for: a part may have been refused on the earlier ground.
+    /// Returns whether the commit covers the whole write; part of it may have been refused on the earlier base.
     fn is_all_of(&self, write: &PendingWrite) -> bool {
         let done: BTreeSet<&ResourceId> = self.documents.iter().map(|(id, _)| id).collect();
         let wanted: BTreeSet<&ResourceId> =
@@ -72,7 +72,7 @@ impl From<Projection> for Earlier {
 }
 
 impl Earlier {
-    /// Forgets what the commits are on, because one of them was planned anew.
+    /// Forgets the known tree, because a commit was planned again.
     pub(super) fn forget_base_commit(&mut self) {
         self.base_commit = None;
     }
@@ -86,7 +86,7 @@ impl Known {
 }
 
 impl Cycle<'_> {
-    /// Notes what the last commit did, if it can be done elsewhere without planning it.
+    /// Records the edits of the last commit, if they can be reapplied without planning.
     pub(super) fn note_kept(
         &mut self,
         write: WriteId,
@@ -97,7 +97,7 @@ impl Cycle<'_> {
         let Some(projection) = &mut self.git.projection else {
             return;
         };
-        // What cannot be read here is planned anew, and then says why.
+        // An unreadable file causes a new plan, which reports the error.
         let Ok(after) = projection.attempt.snapshot(&target.folder) else {
             return;
         };
@@ -119,8 +119,8 @@ impl Cycle<'_> {
         }
     }
 
-    /// Makes the commit of a write again with the files that it has in the earlier projection. `None` where that may
-    /// not be what a plan would come to.
+    /// Rebuilds a write's commit from its files in the previous projection. Returns `None` if planning might give a
+    /// different result.
     pub(super) fn keep(
         &mut self,
         write: &PendingWrite,
@@ -184,7 +184,7 @@ impl Cycle<'_> {
         Ok(Some(made))
     }
 
-    /// Says whether the folder is accepted and has nothing to do with a build.
+    /// Returns whether the folder is accepted and not involved in a kustomize build.
     fn is_plain_folder(&mut self, known: &mut Known, policy: &Policy) -> Result<bool, CycleError> {
         if let Some(alone) = known.alone.get(&policy.folder) {
             return Ok(*alone);
@@ -206,7 +206,7 @@ impl Cycle<'_> {
         Ok(alone)
     }
 
-    /// Says whether the documents of the objects are where they were.
+    /// Returns whether the documents of the objects are where they were.
     fn documents_stand(&mut self, kept: &Kept, folder: &FolderPath) -> bool {
         let Ok(folder) = self.git.folders.known(folder).accept() else {
             return false;
@@ -220,7 +220,7 @@ impl Cycle<'_> {
     }
 }
 
-/// What a plan came to, before its commit is made.
+/// The result of a plan, before it is committed.
 pub(super) struct Planned {
     paths: Vec<RepoPath>,
     documents: Vec<(ResourceId, RepoPath)>,
@@ -228,7 +228,7 @@ pub(super) struct Planned {
 }
 
 impl Planned {
-    /// Returns what was planned, if it consists of edits of documents that nothing else has a say in.
+    /// Returns the plan's result if it consists only of document edits that depend on no other file.
     pub(super) fn alone(outcome: &Outcome, policy: &Policy) -> Option<Self> {
         let decided = &outcome.decided;
         if !outcome.is_plain_folder || !decided.removals.is_empty() {

@@ -1,9 +1,8 @@
-//! The one Git job: look, plan on the tip, commit in memory, push with compare-and-swap, replay.
+//! The Git job: read the refs, plan on the tip, commit in memory, push with compare-and-swap, replay.
 //!
-//! A [`GitContext`] owns everything that the job changes (the way to the remote, the local store, the commits
-//! that are not published yet) and is handed back when the job ends, so two jobs cannot run. What the
-//! machine wants is a [`CycleRequest`]; what happened is a [`CycleOutcome`]; both are plain values. The job
-//! decides nothing about time: no retry, no cooldown.
+//! A [`GitContext`] owns all mutable state (remote, local store, unpublished commits) and is returned when the job
+//! ends, so two jobs cannot run at once. The input is a [`CycleRequest`] and the result a [`CycleOutcome`]; both are
+//! plain values. Retry timing and cooldowns belong to the state machine.
 
 mod batch;
 mod cycle_error;

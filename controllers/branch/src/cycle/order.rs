@@ -1,4 +1,4 @@
-//! The order in which one run of the Git job works.
+//! The sequence of steps in one Git cycle.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
@@ -14,11 +14,11 @@ use super::git_context::{BaseCommit, GitContext};
 use super::{CycleError, CycleOutcome, CycleRequest, FetchReason, Unanswered};
 use crate::state::PendingWrite;
 
-/// How many races in a row one cycle may lose.
+/// Maximum number of consecutive lost races in one cycle.
 const ATTEMPTS: u32 = 5;
-/// How many commits of others are gone through to find one of ours below them.
+/// Maximum number of external commits searched for one of ours.
 const SEARCHED: u32 = 1000;
-/// How many times deeper each fetch for that goes than the one before.
+/// Factor by which each fetch of that search deepens the history.
 const DEEPER: NonZeroU32 = NonZeroU32::new(10).expect("because ten is not zero");
 
 /// One run of the job.
@@ -26,7 +26,7 @@ pub(super) struct Cycle<'a> {
     pub git: &'a mut GitContext,
     pub request: CycleRequest,
     pub outcome: CycleOutcome,
-    /// What is decided and not on the remote, oldest first; grows as drafts are decided.
+    /// Planned writes that are not on the remote, oldest first; grows as drafts are planned.
     pub pending: Vec<Arc<PendingWrite>>,
     /// Decided writes that follow `pending` in a later push of this cycle.
     pub deferred: Vec<Arc<PendingWrite>>,
@@ -34,26 +34,26 @@ pub(super) struct Cycle<'a> {
     pub batch_limit: Option<usize>,
     /// The targets whose folders are scanned when the cycle ends.
     pub unscanned: BTreeSet<TargetKey>,
-    /// Whether the remote was asked in this cycle.
+    /// Whether the remote's refs were read in this cycle.
     pub refs_read: bool,
     /// The types that the cluster of a target failed to convert in this cycle; they are not waited for again.
     pub silent: BTreeSet<(TargetKey, TypeId)>,
-    /// To which depth the history of the tip was asked for.
+    /// History depth requested so far.
     depth: NonZeroU32,
-    /// What its commits are signed with, once the first one asked.
+    /// The signing key, cached on first use.
     pub signing: Option<Option<Arc<SigningKey>>>,
 }
 
-/// What a push came to, when nothing failed.
+/// Result of a push that did not fail.
 pub(super) enum Pushed {
     Landed,
-    /// The branch is elsewhere. The push session told where everything is, unless the branch is nowhere: then it also
-    /// matters what a reader sees.
+    /// The branch has moved. Contains the push session's advertisement, unless that lacked the branch: then the fetch
+    /// advertisement must be checked too.
     Moved(Option<Box<Advertisement>>),
 }
 
 impl GitContext {
-    /// Runs one cycle. Blocks: the network and the disk are in it.
+    /// Runs one cycle. Blocks on network and disk I/O.
     pub fn run(&mut self, request: CycleRequest) -> CycleOutcome {
         let pending = request.pending.clone();
         let mut cycle = Cycle {
@@ -109,7 +109,7 @@ impl Cycle<'_> {
         while losses < ATTEMPTS {
             if self.outcome.lost_races > 0 && Instant::now() >= deadline {
                 return Err(contended(
-                    "the time for one cycle ran out while the branch kept moving".to_owned(),
+                    "the Git cycle timed out while the branch kept moving".to_owned(),
                 ));
             }
             self.project()?;
@@ -118,8 +118,7 @@ impl Cycle<'_> {
                 continue;
             }
             if self.pending.is_empty() {
-                // Nothing to push, so no push will tell whether the base still holds: ask, and judge again
-                // on what the remote has now.
+                // No push will confirm the base, so read the refs and plan again on the remote's current state.
                 if self.refs_read || self.request.drafts.is_empty() || !self.ls_remote()? {
                     return Ok(());
                 }
@@ -144,13 +143,14 @@ impl Cycle<'_> {
                     losses += 1;
                     self.pending.append(&mut self.deferred);
                     self.outcome.lost_races += 1;
-                    // The first attempt has the time that its calls take; those after it end with the cycle.
+                    // The first attempt is limited only by the timeouts of its calls; later ones end with the cycle's
+                    // budget.
                     self.git.remote.end_by(Some(deadline));
                     match reported {
                         Some(advertisement) => drop(self.stand_on(&advertisement)?),
                         None => self.ls_remote_for_absent()?,
                     }
-                    // What moved the branch may be a push of ours that a slow server took at last.
+                    // The branch may have been moved by our own push, accepted late by a slow server.
                     if self.settle_doubtful()? {
                         self.outcome.drafts.clear();
                         self.outcome.replayed.clear();
@@ -177,8 +177,7 @@ impl Cycle<'_> {
         });
     }
 
-    /// Finds out which of the pushes that were never answered have landed. A later one stands on the earlier ones, so
-    /// the last that landed says how far.
+    /// Determines which unanswered pushes landed. Each builds on the earlier ones, so the last that landed decides.
     fn settle_unanswered(&mut self) -> Result<(), CycleError> {
         let base_commit = self.git.base_commit.as_ref();
         let Some(tip) = base_commit.and_then(|base_commit| base_commit.tip.clone()) else {
@@ -203,8 +202,8 @@ impl Cycle<'_> {
         Ok(())
     }
 
-    /// Finds out which pushes of an earlier writer have landed. Says whether any has: then the machine has to let go of
-    /// what was in it before anything is planned.
+    /// Determines which pushes of a previous writer landed. Returns whether any did, in which case the state machine
+    /// must drop their writes before anything is planned.
     fn settle_doubtful(&mut self) -> Result<bool, CycleError> {
         let base_commit = self.git.base_commit.as_ref();
         let Some(tip) = base_commit.and_then(|base_commit| base_commit.tip.clone()) else {
@@ -218,7 +217,7 @@ impl Cycle<'_> {
         Ok(!self.outcome.landed.is_empty())
     }
 
-    /// Says whether a commit that was sent is below the tip. History that the store lacks for the answer is fetched.
+    /// Returns whether a sent commit is in the tip's history, fetching more history if needed.
     fn history_holds(&mut self, tip: &CommitId, sent: &Unanswered) -> Result<bool, CycleError> {
         let GitContext { remote, store, .. } = &mut *self.git;
         let store = store.as_mut().ok_or_else(store_is_closed)?;
@@ -233,9 +232,9 @@ impl Cycle<'_> {
                     deepened.map_err(|error| from_remote(&error))?;
                     self.outcome.fetches.push(FetchReason::Unanswered);
                 }
-                // Where nothing tells, a write is rather made twice than never.
+                // When in doubt, write twice rather than never.
                 HistoryEnd::Complete | HistoryEnd::Shallow => return Ok(false),
-                // Only what was fetched or accepted is in a store, so ours is in it if it landed further down.
+                // A store contains only fetched or accepted commits, so ours is in it if it landed further down.
                 HistoryEnd::Limit => {
                     return store.has(&sent.commit).map_err(|error| from_store(&error));
                 }
@@ -243,14 +242,14 @@ impl Cycle<'_> {
         }
     }
 
-    /// Asks the remote where the branch is and fetches what is missing. Returns whether the ground moved.
+    /// Reads the remote's refs and fetches what is missing. Returns whether the base commit changed.
     pub(super) fn ls_remote(&mut self) -> Result<bool, CycleError> {
         let advertisement = self.git.remote.ls_remote();
         self.stand_on(&advertisement.map_err(|error| from_remote(&error))?)
     }
 
-    /// Looks where the branch is that a push session did not show. When readers see everything where it was, those who
-    /// push are shown something else, and asking again would change nothing.
+    /// Reads the fetch advertisement after a push session did not advertise the branch. If nothing has moved there, the
+    /// server advertises different refs for push, and retrying would not help.
     fn ls_remote_for_absent(&mut self) -> Result<(), CycleError> {
         if self.ls_remote()? {
             return Ok(());
@@ -259,16 +258,16 @@ impl Cycle<'_> {
         let base_commit = self.git.base_commit.as_ref();
         let words = match base_commit.and_then(|base_commit| base_commit.tip.as_ref()) {
             Some(_) => {
-                format!("it shows branch {branch} to readers and hides it from those who push")
+                format!("it advertises branch {branch} for fetch but not for push")
             }
             None => format!(
-                "it shows those who push other branches than readers, so branch {branch} cannot be begun"
+                "it advertises different branches for push and for fetch, so branch {branch} cannot be created"
             ),
         };
         Err(super::publish::refused(&words))
     }
 
-    /// Takes what the remote told for the ground and fetches what is missing. Returns whether the ground moved.
+    /// Takes the base commit from an advertisement and fetches what is missing. Returns whether it changed.
     fn stand_on(&mut self, advertisement: &Advertisement) -> Result<bool, CycleError> {
         let base_commit = super::publish::base_commit(&self.git.identity, advertisement);
         let known = self
@@ -319,7 +318,7 @@ impl Cycle<'_> {
         Ok(())
     }
 
-    /// A tip that is neither the one we knew nor one that we made is somebody else's.
+    /// Records the tip as external if it is neither the known tip nor one of our commits.
     fn note_foreign(&mut self, base_commit: &BaseCommit) {
         let Some(tip) = &base_commit.tip else { return };
         let known = self.request.known_tip.as_ref() == Some(tip);

@@ -1,4 +1,4 @@
-//! The pending writes as commits on the ground.
+//! The pending writes as commits on the base commit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::state::{PendingWrite, WriteId};
 
 /// Why a commit could not be made.
 pub(super) enum CommitError {
-    /// It is about the tree that it would be made on.
+    /// The error concerns the tree that the commit would be built on.
     Store(StoreError),
     /// It stops the whole cycle.
     CycleError(CycleError),
@@ -40,7 +40,7 @@ impl From<CycleError> for CommitError {
 }
 
 impl Cycle<'_> {
-    /// Makes every pending write into a commit on the ground, unless that is what is there already.
+    /// Builds a commit for every pending write on the base commit, unless the projection is up to date.
     pub(super) fn project(&mut self) -> Result<(), CycleError> {
         let root = self
             .git
@@ -48,7 +48,7 @@ impl Cycle<'_> {
             .as_ref()
             .and_then(|base_commit| base_commit.root.clone());
         let wanted: Vec<WriteId> = self.pending.iter().map(|write| write.id).collect();
-        // While the key cannot be had, what was made with it stays as it is.
+        // While the key is unavailable, commits already signed with it are kept.
         let maker = match wanted.is_empty() {
             true => None,
             false => self.maker().ok(),
@@ -83,7 +83,7 @@ impl Cycle<'_> {
         Ok(())
     }
 
-    /// Makes the commit of one write again, without a plan where the earlier one tells what it would come to.
+    /// Rebuilds the commit of one write, skipping the plan if the earlier commit can be reused.
     fn make_again(
         &mut self,
         write: &PendingWrite,
@@ -99,7 +99,7 @@ impl Cycle<'_> {
         self.replay(write)
     }
 
-    /// Does the decided actions of one write again, through the whole gate, and plans nothing else.
+    /// Reapplies the decided actions of one write with full validation, and plans nothing else.
     fn replay(&mut self, write: &PendingWrite) -> Result<Option<PendingWrite>, CycleError> {
         let policy = self
             .git
@@ -153,7 +153,7 @@ impl Cycle<'_> {
         Ok(made)
     }
 
-    /// The tip holds something else where the folder is: the write is refused, the branch goes on.
+    /// Refuses a write whose folder path is occupied by something else on the tip. The branch continues.
     fn replay_nowhere(
         &mut self,
         write: &PendingWrite,
@@ -169,8 +169,8 @@ impl Cycle<'_> {
         Ok(None)
     }
 
-    /// Reports what became of the write. A write that was decided in this very cycle is corrected where it
-    /// is reported; the machine does not know it yet.
+    /// Reports the result of a replay. A write planned in this same cycle is corrected in its draft outcome, because
+    /// the state machine does not know it yet.
     pub(super) fn note_replay(&mut self, replay: Replay) {
         let folder_refused = replay
             .refusals
@@ -195,8 +195,8 @@ impl Cycle<'_> {
         }
     }
 
-    /// What was refused earlier in the cycle is in the write no more, so no later replay says it again; nobody has been
-    /// told yet.
+    /// Keeps the refusals from earlier in the cycle: they are not reported yet, and a later replay cannot repeat them
+    /// because the write no longer contains those objects.
     fn note_again(&mut self, mut replay: Replay) {
         let replayed = &mut self.outcome.replayed;
         let earlier = replayed.iter().position(|earlier| earlier.id == replay.id);
@@ -232,8 +232,8 @@ impl Cycle<'_> {
         }
     }
 
-    /// Plans on what the attempt's last commit holds, for a write of the given moment. An object whose document is
-    /// written in another version is read in that version where it differs (D58).
+    /// Plans a write with the given timestamp on the attempt's last commit. If a differing document uses another API
+    /// version, the object is read in that version.
     pub(super) fn plan(
         &mut self,
         files: &Files,
@@ -253,7 +253,7 @@ impl Cycle<'_> {
             match self.git.catalogs.read_as(target, &object, &version) {
                 Ok(read) => converted.extend(read.map(|read| Intent::Upsert(Arc::new(read)))),
                 Err(why) => {
-                    tracing::warn!(%target, object = %object.id(), version, "cannot read the version of a document: {why}");
+                    tracing::warn!(%target, object = %object.id(), version, "cannot read the object in its document's API version: {why}");
                     self.silent.insert(asked);
                 }
             }
@@ -366,7 +366,7 @@ impl Cycle<'_> {
         Ok(commit?)
     }
 
-    /// Returns as whom commits are made now.
+    /// Returns the current committer and signing key.
     fn maker(&mut self) -> Result<MadeBy, CycleError> {
         let key = self.signing()?;
         Ok(MadeBy {
@@ -375,7 +375,7 @@ impl Cycle<'_> {
         })
     }
 
-    /// Returns what commits are signed with. One cycle asks once, so that its commits have one key.
+    /// Returns the signing key. It is read once per cycle, so that all commits of a cycle use the same key.
     fn signing(&mut self) -> Result<Option<Arc<SigningKey>>, CycleError> {
         if let Some(known) = &self.signing {
             return Ok(known.clone());

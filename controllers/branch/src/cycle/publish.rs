@@ -1,4 +1,4 @@
-//! The ground to build on, and the push that is compared with it.
+//! Selection of the base commit, and the compare-and-swap push against it.
 
 use board::{ParentState, ParentView, ProvedBy, PublicationErrorKind};
 use repository::{Advertisement, DefaultBranch, PushOutcome, PushRequest};
@@ -11,7 +11,7 @@ use crate::journal::{Numbers, Sent};
 use crate::state::BranchIdentity;
 use model::CommitId;
 
-/// Concludes from one advertisement what the next commit builds on.
+/// Derives the base commit from a ref advertisement.
 pub(super) fn base_commit(identity: &BranchIdentity, advertisement: &Advertisement) -> BaseCommit {
     if let Some(tip) = advertisement.branch(&identity.branch) {
         return BaseCommit {
@@ -58,7 +58,7 @@ fn found(branch: &model::BranchName, tip: &model::CommitId) -> ParentView {
     }
 }
 
-/// Nothing is written while the parent is missing: a history of its own would be an orphan.
+/// Blocks writes while the parent is missing, because they would start an orphan history.
 pub(super) fn check_parent(
     identity: &BranchIdentity,
     base_commit: &BaseCommit,
@@ -90,7 +90,7 @@ pub(super) fn check_parent(
     })
 }
 
-/// Says that the server could take a push and does not.
+/// Builds the error for a push that the server rejected.
 pub(super) fn refused(words: &str) -> CycleError {
     CycleError {
         kind: PublicationErrorKind::PushRefused,
@@ -100,11 +100,11 @@ pub(super) fn refused(words: &str) -> CycleError {
     }
 }
 
-/// How many commits of a refused push are named.
+/// Maximum number of commits named in a rejected push's error.
 const NAMED_COMMITS: usize = 3;
 
 impl Cycle<'_> {
-    /// Says which commits the server refused, and whose: rules of hosts are often about authors.
+    /// Builds an error that names the rejected commits and their authors, since host rules often concern authors.
     fn refused_push(&self, words: &str) -> CycleError {
         let named = self.pending.iter().take(NAMED_COMMITS).map(|write| {
             let author = write.author.signature(&self.request.committer);
@@ -125,7 +125,7 @@ impl Cycle<'_> {
         }
     }
 
-    /// Sends what is pending, on condition that the branch is still where it was planned on.
+    /// Pushes the pending commits, provided that the branch is still at the base commit.
     pub(super) fn push(&mut self) -> Result<Pushed, CycleError> {
         let (Some(base_commit), Some(projection)) =
             (self.git.base_commit.clone(), self.git.projection.as_ref())
@@ -181,7 +181,7 @@ impl Cycle<'_> {
         }
     }
 
-    /// Notes what is about to be sent. A push of snapshots alone needs no note: a new writer starts with newer ones.
+    /// Journals the push before it is sent. A push of only snapshots needs no record, as a new writer gets newer ones.
     fn note(&self, commit: &CommitId, on: Option<&CommitId>) -> Result<(), CycleError> {
         let mut numbers = Numbers::default();
         for write in &self.pending {
@@ -226,7 +226,7 @@ impl Cycle<'_> {
         });
         if let Some(projection) = self.git.projection.take() {
             let store = self.git.opened_store()?;
-            // The push is done whatever the cache says: a store that cannot take the objects is fetched again.
+            // The push has succeeded regardless of the cache: a store that cannot take the objects is fetched again.
             if let Err(error) = store.accept(projection.attempt) {
                 tracing::warn!(branch = %self.git.identity.key, %error, "dropping the local store");
                 self.git.drop_store();

@@ -15,7 +15,7 @@ impl Cycle<'_> {
         self.request.saves.iter().find(|save| save.write == write)
     }
 
-    /// Says whether a save waits to be decided. "Already present" must be true of the remote, not of the cache.
+    /// Returns whether a save waits to be decided. "Already present" must be true of the remote, not of the cache.
     pub(super) fn has_undecided_save(&self) -> bool {
         let mut drafts = self.request.drafts.iter();
         drafts.any(|draft| self.save_of(draft.id).is_some())

@@ -1,4 +1,4 @@
-//! Counts what became of the documents of one draft, for the metrics.
+//! Per-draft document counts for the metrics.
 
 use machine::cycle::{DocumentOutcome, Tally};
 use manifests::{Decision, Outcome};
@@ -6,7 +6,7 @@ use model::{Refusal, RefusalCode, RefusalScope};
 
 use crate::state::DraftKind;
 
-/// Counts what a plan came to.
+/// Counts the results of a plan.
 pub(super) fn tally(kind: &DraftKind, outcome: &Outcome) -> Tally {
     let mut tally = Tally::default();
     let deleted = match kind {

@@ -1,7 +1,7 @@
-//! What a record says, as bytes and back.
+//! Encoding and decoding of journal records.
 //!
-//! A change of a sensitive object is encrypted as a whole, its digests included; only its number is in the clear. The
-//! removal of one carries no content and is written like any other.
+//! A change of a sensitive object is encrypted as a whole, including its digests; only its number is in plain text. A
+//! delete carries no content and is written like any other record.
 
 use std::borrow::Cow;
 
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::file::Owner;
 use super::{DeliveryNumber, Entry, JournalKey, RecoveredDelivery, Sent, Settled};
 
-/// What kind of record it is. Numbers are never given anew.
+/// Record kinds. A number is never reused.
 const OWNER: u8 = 1;
 const ACCEPTED: u8 = 2;
 const ACCEPTED_ENCRYPTED: u8 = 3;
@@ -21,10 +21,10 @@ const SENT: u8 = 4;
 const SETTLED: u8 = 5;
 const SAVE: u8 = 6;
 
-/// The version of the format. Another one is not read.
+/// Format version. Other versions are not read.
 pub(super) const VERSION: u32 = 1;
 
-/// The first record: in which form the others are and whom they belong to.
+/// The first record: the format version and the journal's owner.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Header<'a> {
     pub(super) version: u32,
@@ -41,7 +41,7 @@ pub(super) enum Record {
     Settled(Settled),
     /// Its content cannot be decrypted.
     Locked(DeliveryNumber),
-    /// It is not understood.
+    /// The record cannot be decoded.
     Unreadable,
 }
 

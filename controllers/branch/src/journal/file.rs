@@ -1,5 +1,4 @@
-//! A journal in one file, which grows at its end. It is cut down when all of it is settled, and written anew when most of
-//! it is.
+//! An append-only journal file. It is truncated when all records are settled, and rewritten when most are.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -19,40 +18,38 @@ use super::{
     Recovered, Sent,
 };
 
-/// A file is written anew when it is longer than this and four times as long as what is not settled, so that each
-/// record is copied less than once on the average.
+/// A file is compacted when it exceeds this size and four times its unsettled records, so that each record is copied
+/// less than once on average.
 const MIN_COMPACTION_BYTES: u64 = 1 << 20;
 
-/// What Linux says of a network's file system whose locks nobody serves (`ENOLCK`).
+/// `ENOLCK`, which Linux returns on a network file system without a lock service.
 const NO_LOCKS: i32 = 37;
 
-/// Whose writes a journal holds. Those of another branch, or of another provider's repository, are never replayed.
+/// The owner of a journal. Writes of another branch or another provider's repository are never replayed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owner {
-    /// The incarnation of the `GitBranch`.
+    /// UID of the `GitBranch`.
     pub uid: Uid,
-    /// The incarnation of its `GitProvider`.
+    /// UID of its `GitProvider`.
     pub provider_uid: Uid,
-    /// The repository.
     pub repository: RepositoryId,
-    /// The branch.
     pub branch: BranchName,
 }
 
-/// What a journal holds that nobody writes any more.
+/// Summary of a journal that no longer has a writer.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Left {
     /// How many accepted changes are not settled.
     pub unsettled: u64,
-    /// Whose they are, if the file tells.
+    /// The owner, if the header is readable.
     pub owner: Option<Owner>,
 }
 
 impl Left {
-    /// Reads a file without a key, and changes nothing. One that is not there holds nothing.
+    /// Reads a journal without a key and without modifying it. A missing file counts as empty.
     ///
     /// # Errors
-    /// Fails when the disk does.
+    /// Fails on an I/O error.
     pub fn read(path: &Path) -> io::Result<Self> {
         let bytes = match fs::read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
@@ -85,36 +82,36 @@ impl Left {
 pub struct FileJournal {
     path: PathBuf,
     owner: Owner,
-    /// The key of the moment; without one, sensitive content is not kept.
+    /// The current key; without one, sensitive content is not journaled.
     key: Reader<Option<JournalKey>>,
     /// The open file; `None` before it was recovered and after a failure to make it.
     file: Option<File>,
-    /// Held from the start on, so that nobody else replaces the file meanwhile: neither a job of an earlier writer that a
-    /// silent disk kept, nor another process with the same data folder. Taken again when its folder was removed.
+    /// Held throughout, so that neither a previous writer's job stuck on the disk nor another process with the same
+    /// data directory replaces the file. Acquired again if its directory was removed.
     lock: Option<File>,
-    /// Where the first record goes, after what says whose the file is.
+    /// Offset of the first record after the header.
     begin: u64,
-    /// Where the next record goes.
+    /// Offset of the next record.
     end: u64,
-    /// Whether an append or a tidying failed, so that what lies at the end is not known.
+    /// Whether an append or compaction failed, leaving the end of the file in an unknown state.
     broken: bool,
-    /// Whether a file is there that was not read.
+    /// Whether an existing file could not be read.
     unread: bool,
-    /// Where the writes that are not settled lie.
+    /// Byte ranges of the unsettled writes.
     live: BTreeMap<DeliveryNumber, Range<u64>>,
-    /// How many bytes they take.
+    /// Total size of the unsettled writes.
     alive: u64,
     /// Commits that were sent with some of them.
     sent: Vec<Sent>,
 }
 
 impl FileJournal {
-    /// Names the file, for a key that stays. Nothing is read or written before [`recover`](Journal::recover).
+    /// Creates a journal with a fixed key. No I/O happens before [`recover`](Journal::recover).
     pub fn new(path: &Path, owner: Owner, key: Option<JournalKey>) -> Self {
         Self::with_key_of(path, owner, Publisher::new(key).reader())
     }
 
-    /// Names the file in the manner of [`new`](Self::new). Each record is encrypted with the key that was last published.
+    /// Like [`new`](Self::new), but encrypts each record with the most recently published key.
     pub fn with_key_of(path: &Path, owner: Owner, key: Reader<Option<JournalKey>>) -> Self {
         Self {
             path: path.to_owned(),
@@ -132,7 +129,7 @@ impl FileJournal {
         }
     }
 
-    /// Waits until nobody else writes the journal.
+    /// Waits for the exclusive lock on the journal.
     fn lock(&mut self) -> Result<(), JournalError> {
         loop {
             let file = self.open_lock()?;
@@ -140,7 +137,8 @@ impl FileJournal {
                 Err(error) if has_no_locks(&error) => {}
                 locked => locked.map_err(self.failed("locking"))?,
             }
-            // The folder may have been removed while this waited, and somebody may hold the lock in the new one.
+            // The directory may have been removed during the wait, and another process may hold the lock in the new
+            // one.
             if is_linked(&file) {
                 self.lock = Some(file);
                 return Ok(());
@@ -148,8 +146,8 @@ impl FileJournal {
         }
     }
 
-    /// Takes the lock again when it is not where others look for it any more. What somebody wrote there meanwhile is not
-    /// ours to replace.
+    /// Acquires the lock again if its file was removed. A journal that another process wrote meanwhile must not be
+    /// replaced.
     fn lock_again(&mut self) -> Result<(), JournalError> {
         if self.lock.as_ref().is_some_and(is_linked) {
             return Ok(());
@@ -178,10 +176,10 @@ impl FileJournal {
             .truncate(false)
             .mode(0o600)
             .open(self.path.with_extension("lock"))
-            .map_err(self.failed("making the lock of"))
+            .map_err(self.failed("creating the lock file of"))
     }
 
-    /// Says whether a file is there that is not the open one.
+    /// Returns whether a file is there that is not the open one.
     fn is_foreign(&self) -> bool {
         let place = |metadata: fs::Metadata| (metadata.dev(), metadata.ino());
         let there = fs::metadata(&self.path).ok().map(place);
@@ -194,14 +192,14 @@ impl FileJournal {
             .recursive(true)
             .mode(0o700)
             .create(self.folder());
-        made.map_err(self.failed("making the folder of"))
+        made.map_err(self.failed("creating the directory of"))
     }
 
     fn folder(&self) -> &Path {
         self.path.parent().unwrap_or(Path::new("."))
     }
 
-    /// Reads the file into what it holds.
+    /// Reads the file's records into `recovered`.
     pub(super) fn read(&mut self, recovered: &mut Recovered) -> Result<(), JournalError> {
         let bytes = match fs::read(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -222,7 +220,7 @@ impl FileJournal {
             ));
         }
         if reading.torn > 0 {
-            tracing::info!(journal = %self.path.display(), bytes = reading.torn, "cut off a record that was not complete");
+            tracing::info!(journal = %self.path.display(), bytes = reading.torn, "truncated an incomplete journal record");
         }
         for frame in frames {
             self.take(&frame, &bytes, recovered);
@@ -230,7 +228,7 @@ impl FileJournal {
         recovered
             .deliveries
             .retain(|one| self.live.contains_key(&one.number));
-        // A file that was cut as the machine failed may hold older records behind newer ones.
+        // A file that was being truncated during a system crash may have older records after newer ones.
         recovered.deliveries.sort_by_key(|one| one.number);
         recovered
             .saves
@@ -238,7 +236,7 @@ impl FileJournal {
         recovered.saves.sort_by_key(|one| one.number);
         self.forget_sent();
         recovered.sent.clone_from(&self.sent);
-        // So that it can be cut on a disk that has no room for its successor.
+        // Allows truncation on a disk that has no room for a replacement file.
         let writable = OpenOptions::new().read(true).write(true).open(&self.path);
         let file = writable.or_else(|_| File::open(&self.path));
         self.file = Some(file.map_err(self.failed("opening"))?);
@@ -253,7 +251,7 @@ impl FileJournal {
                 Ok(())
             } else {
                 Err(format!(
-                    "the beginning of {path} is damaged, so nobody knows whose it is; all of it is dropped"
+                    "the header of {path} is damaged, so its owner is unknown; all of it is dropped"
                 ))
             };
         };
@@ -299,7 +297,7 @@ impl FileJournal {
                     recovered.saves.push(save);
                 }
             }
-            // What was sent or settled may never have been written down, and its number must not be given again.
+            // A sent or settled write may never have been journaled, and its number must not be reused.
             Record::Sent(sent) => {
                 recovered.next = recovered.next.max(sent.numbers.after_last());
                 self.sent.push(sent);
@@ -311,12 +309,12 @@ impl FileJournal {
             Record::Locked(number) => {
                 recovered.next = recovered.next.max(number.next());
                 recovered.losses.push(format!(
-                    "write {} of a sensitive object cannot be decrypted; a replay brings its state without its author",
+                    "write {} of a sensitive object cannot be decrypted; a resync restores its state without its author",
                     number.0
                 ));
             }
             Record::Header(_) | Record::Unreadable => recovered.losses.push(format!(
-                "a record at {} of {} is not understood",
+                "a record at offset {} of {} cannot be decoded",
                 frame.span.start,
                 self.path.display()
             )),
@@ -336,7 +334,7 @@ impl FileJournal {
         }
     }
 
-    /// Takes in what entries say of pushes and settlements.
+    /// Applies the pushes and settlements among the entries.
     fn follow(&mut self, entries: &[Entry<'_>]) {
         for entry in entries {
             match entry {
@@ -355,16 +353,16 @@ impl FileJournal {
             .retain(|sent| sent.numbers.iter().any(|number| live.contains_key(&number)));
     }
 
-    /// Keeps a file whose content is not known, so that it is not written over.
+    /// Renames an unread file so that it is not overwritten.
     fn put_aside(&mut self) -> Result<(), JournalError> {
         let aside = self.path.with_extension("unread");
         match fs::rename(&self.path, &aside) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             renamed => {
-                renamed.map_err(self.failed("putting aside"))?;
+                renamed.map_err(self.failed("renaming the unread journal"))?;
                 tracing::error!(
                     journal = %aside.display(),
-                    "a journal that was not read was put aside; the authors of the changes in it are lost unless it is put back before the next start"
+                    "an unread journal was renamed; the authors of its changes are lost unless it is restored before the next start"
                 );
             }
         }
@@ -372,7 +370,7 @@ impl FileJournal {
         Ok(())
     }
 
-    /// Writes the file anew with what is not settled, and puts it in the place of the old one.
+    /// Writes the unsettled records to a new file that replaces the old one.
     fn rewrite(&mut self) -> Result<(), JournalError> {
         let mut bytes = Vec::new();
         let (kind, header) = entry::header(&self.owner);
@@ -387,7 +385,7 @@ impl FileJournal {
                     live.insert(*number, start..as_u64(bytes.len()));
                 }
                 Err(error) => {
-                    tracing::warn!(number = number.0, %error, "a write is not in the journal any more");
+                    tracing::warn!(number = number.0, %error, "a write is missing from the journal");
                 }
             }
         }
@@ -404,11 +402,11 @@ impl FileJournal {
         Ok(())
     }
 
-    /// Cuts off every record. Nothing waits for the disk: of what comes back after the machine failed the records say
-    /// that it was sent, and the remote says whether it landed; the rest is judged again, and a snapshot follows.
+    /// Truncates all records without syncing. If records reappear after a system crash, the remote shows whether the
+    /// sent ones landed; the rest are planned again, and a snapshot follows.
     fn cut(&mut self) -> Result<(), JournalError> {
         let cut = self.usable()?.set_len(self.begin);
-        cut.map_err(self.failed("cutting off what is settled in"))?;
+        cut.map_err(self.failed("truncating"))?;
         self.end = self.begin;
         self.sent.clear();
         Ok(())
@@ -432,24 +430,24 @@ impl FileJournal {
             .truncate(true)
             .mode(0o600)
             .open(&new)
-            .map_err(self.failed("making the successor of"))?;
+            .map_err(self.failed("creating the replacement for"))?;
         file.write_all_at(bytes, 0)
             .and_then(|()| file.sync_all())
-            .map_err(self.failed("writing the successor of"))?;
+            .map_err(self.failed("writing the replacement for"))?;
         fs::rename(&new, &self.path).map_err(self.failed("replacing"))?;
-        // Without this the name may still stand for the old file after the machine has failed.
+        // Without this, the name may still refer to the old file after a system crash.
         File::open(self.folder())
             .and_then(|folder| folder.sync_all())
-            .map_err(self.failed("syncing the folder of"))?;
+            .map_err(self.failed("syncing the directory of"))?;
         Ok(file)
     }
 
-    /// Returns the open file, unless it is not where it was.
+    /// Returns the open file, unless it is no longer at its path.
     fn usable(&self) -> Result<&File, JournalError> {
         let path = self.path.clone();
         let file = self.file.as_ref().filter(|_| !self.broken);
         let file = file.ok_or(JournalError::Closed { path })?;
-        let metadata = file.metadata().map_err(self.failed("looking at"))?;
+        let metadata = file.metadata().map_err(self.failed("reading the metadata of"))?;
         if metadata.nlink() == 0 {
             let path = self.path.clone();
             return Err(JournalError::Vanished { path });
@@ -533,7 +531,7 @@ impl Journal for FileJournal {
         if let Some(file) = self.file.as_ref().filter(|_| self.live.is_empty())
             && let Err(error) = file.set_len(self.begin)
         {
-            tracing::warn!(journal = %self.path.display(), %error, "settled writes stay in the journal");
+            tracing::warn!(journal = %self.path.display(), %error, "cannot remove settled writes from the journal");
         }
     }
 
@@ -541,7 +539,7 @@ impl Journal for FileJournal {
         match self.usable() {
             Ok(_) => return Ok(()),
             Err(error @ JournalError::Vanished { .. }) => {
-                tracing::warn!("{error}; it is written anew");
+                tracing::warn!("{error}; rewriting the journal");
             }
             Err(_) => {}
         }
@@ -565,12 +563,12 @@ impl Journal for FileJournal {
     }
 }
 
-/// Some file systems of networks have no locks; most have one writer all the same.
+/// Some network file systems have no locks; most still have only one writer.
 fn has_no_locks(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::Unsupported || error.raw_os_error() == Some(NO_LOCKS)
 }
 
-/// Says whether an open file still has a name.
+/// Returns whether an open file still has a name.
 fn is_linked(file: &File) -> bool {
     file.metadata().is_ok_and(|metadata| metadata.nlink() > 0)
 }

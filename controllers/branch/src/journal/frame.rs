@@ -1,35 +1,34 @@
-//! How one record lies in a file: a mark, its length, a checksum, a kind and its bytes.
+//! Framing of journal records: marker, length, checksum, kind and body.
 //!
-//! The mark begins with a byte that no text holds, so a reader that lost its way in a damaged record finds the next
-//! one. The checksum covers everything behind itself and the length.
+//! The marker starts with a byte that never occurs in text, so a reader can find the next record after a damaged one.
+//! The checksum covers the length and everything after the checksum.
 
 use std::ops::Range;
 
 const MARK: [u8; 4] = *b"\xf7grj";
 /// Mark, length and checksum.
 const HEAD: usize = 12;
-/// Longer records are taken for damage; the largest object of an API server is far below.
+/// Longer records are treated as damage; the largest Kubernetes object is far smaller.
 const LONGEST: usize = 64 << 20;
 
-/// One record as it was found.
+/// The position of one record in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Frame {
-    /// What kind of record it is.
     pub(super) kind: u8,
-    /// Where its bytes are.
+    /// Byte range of the body.
     pub(super) body: Range<usize>,
-    /// Where the whole of it is.
+    /// Byte range of the whole record.
     pub(super) span: Range<usize>,
 }
 
-/// What a file holds.
+/// Result of scanning a file.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Reading {
     /// Every record that can be read, in order.
     pub(super) frames: Vec<Frame>,
-    /// What lies between two records and is none.
+    /// Damaged byte ranges between records.
     pub(super) damaged: Vec<Range<usize>>,
-    /// What follows the last record and is none: a record that was being written when the process ended.
+    /// Number of trailing bytes from a record that was being written when the process ended.
     pub(super) torn: usize,
 }
 
@@ -47,7 +46,7 @@ pub(super) fn put(into: &mut Vec<u8>, kind: u8, body: &[u8]) {
     into.extend_from_slice(body);
 }
 
-/// Reads what can be read.
+/// Reads all intact records.
 pub(super) fn read(bytes: &[u8]) -> Reading {
     let mut reading = Reading::default();
     let mut at = 0;

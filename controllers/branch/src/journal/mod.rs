@@ -1,14 +1,14 @@
-//! Every accepted write on the disk until it is published or refused (D33).
+//! The write-ahead log that keeps every accepted write on disk until it is published or refused.
 //!
-//! A journal holds what the local store and a replay of the cluster cannot bring back: whose change each one was, and
-//! which commits were on their way when the process ended. It decides nothing. The shell appends an [`Entry`] before
-//! anybody is told that a write is accepted, or before the first byte of a pack goes out, and once more when it is
-//! settled; after a restart the machine is fed what [`Journal::recover`] found.
+//! The journal stores what neither the local store nor a cluster replay can restore: the author of each change, and
+//! which commits were in flight when the process ended. It makes no decisions. The shell appends an [`Entry`] before
+//! acknowledging a write, before sending the first byte of a pack, and when a write is settled. After a restart, the
+//! state machine receives the result of [`Journal::recover`].
 //!
-//! Snapshots are not written down: a watch that starts again brings a newer one, and the operator is their author.
+//! Snapshots are not journaled: a restarted watch delivers a newer one, and their author is the operator.
 //!
-//! Reading order: `frame` (how one record lies in the file and what is damage),
-//! `entry` (what a record says, and the encryption of sensitive content), [`file`](mod@file) (the journal on a disk).
+//! `frame` handles record framing and damage, `entry` encodes records and encrypts sensitive content, and
+//! [`file`](mod@file) is the on-disk implementation.
 
 mod entry;
 pub mod file;
@@ -26,134 +26,127 @@ pub use file::{FileJournal, Left, Owner};
 pub use machine::journal::*;
 pub use sops::JournalKey;
 
-/// Keeps accepted writes until they are settled. One writer owns it; nothing else touches what it keeps.
+/// Stores accepted writes until they are settled. Owned exclusively by one writer.
 pub trait Journal: Send + 'static {
-    /// Reads what an earlier writer left unsettled and gets ready to append. Called once, first.
+    /// Reads the unsettled writes of a previous writer and prepares for appending. Called once, before other methods.
     fn recover(&mut self) -> Recovered;
 
-    /// Appends the entries in order. With [`Durability::Synced`] they outlive a crash of the machine once it returns.
+    /// Appends the entries in order. With [`Durability::Synced`] they survive a system crash once this returns.
     ///
     /// # Errors
-    /// Fails when they may not last. Nothing can be appended until [`repair`](Self::repair) has worked.
+    /// Fails if they may not be durable. Nothing can be appended until [`repair`](Self::repair) succeeds.
     fn append(
         &mut self,
         entries: &[Entry<'_>],
         durability: Durability,
     ) -> Result<Appended, JournalError>;
 
-    /// Keeps in mind the pushes and settlements among entries that could not be appended, until
-    /// [`repair`](Self::repair) works. What is settled goes at once where that takes no room: a later writer must not
-    /// publish it again, over newer changes that were never written down.
+    /// Remembers the pushes and settlements among entries that could not be appended, until [`repair`](Self::repair)
+    /// succeeds. Settled writes are removed at once if that needs no disk space, so that a later writer cannot publish
+    /// them again over newer changes that were never journaled.
     fn note_unwritten(&mut self, entries: &[Entry<'_>]);
 
-    /// Makes the journal usable where it failed or was removed. What can still be read of the unsettled writes is kept.
+    /// Restores a failed or removed journal, keeping the unsettled writes that are still readable.
     ///
     /// # Errors
-    /// Fails while what caused the failure lasts.
+    /// Fails while the cause persists.
     fn repair(&mut self) -> Result<(), JournalError>;
 
-    /// Drops what is settled, when there is enough of it.
+    /// Compacts the journal once enough records are settled.
     ///
     /// # Errors
     /// Fails as [`append`](Self::append) does.
     fn tidy(&mut self) -> Result<(), JournalError>;
 }
 
-/// One thing to write down.
+/// A record to append.
 #[derive(Debug, Clone)]
 pub enum Entry<'a> {
     /// A write is accepted.
     Accepted {
-        /// Its number.
         number: DeliveryNumber,
         /// The folder that its target had at that moment, if it was known.
         folder: Option<FolderPath>,
         /// When it arrived, in wall time.
         arrived: Millis,
-        /// The write.
         delivery: &'a Delivery,
     },
     /// A save is accepted.
     Save(&'a AcceptedSave),
     /// A commit is about to be sent.
     Sent(&'a Sent),
-    /// Writes need nothing more.
+    /// Writes are settled.
     Settled(&'a Settled),
 }
 
-/// How far appended entries last.
+/// Durability of appended entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
-    /// They outlive the machine.
+    /// They survive a system crash.
     Synced,
-    /// They outlive the process.
+    /// They survive a process crash.
     Written,
 }
 
-/// What was appended.
+/// Counts from one append.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Appended {
-    /// Accepted writes that are written down.
+    /// Accepted writes that were journaled.
     pub kept: u64,
-    /// Accepted writes of sensitive objects that are not, because there is no key to encrypt them with.
+    /// Accepted writes of sensitive objects that were skipped for lack of an encryption key.
     pub unkeyed: u64,
 }
 
-/// What an earlier writer left.
+/// State recovered from a previous writer's journal.
 #[derive(Debug, Default)]
 pub struct Recovered {
     /// Accepted writes that are not settled, in order.
     pub deliveries: Vec<RecoveredDelivery>,
     /// Accepted saves that are not settled, in order.
     pub saves: Vec<AcceptedSave>,
-    /// Commits that were sent with some of them, and whose fate is not known, in order.
+    /// Commits that were sent with some of these writes and may or may not have landed, in order.
     pub sent: Vec<Sent>,
-    /// The first number that was never given.
+    /// The first unused delivery number.
     pub next: DeliveryNumber,
-    /// What was lost and why. People are told.
+    /// Messages that report lost records and the cause.
     pub losses: Vec<String>,
-    /// Why nothing can be appended, if so.
+    /// The error that prevents appending, if any.
     pub trouble: Option<JournalError>,
 }
 
-/// Why a journal cannot keep what it is given.
+/// A journal failure.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
     /// The disk failed.
     #[error("{action} {} failed: {source}; free space on the disk or repair it", path.display())]
     Disk {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
-        /// On which file or folder.
         path: PathBuf,
-        /// Why it failed.
         source: io::Error,
     },
-    /// The disk does not answer, neither with success nor with failure.
-    #[error("the disk has not answered for {seconds} s; repair it")]
+    /// A disk operation timed out.
+    #[error("the disk has not responded for {seconds} s; repair it")]
     Silent {
-        /// After how many seconds nobody waited any more.
+        /// The timeout in seconds.
         seconds: u64,
     },
-    /// Somebody removed the file.
+    /// The file was removed while in use.
     #[error("{} was removed while it was in use", path.display())]
     Vanished {
-        /// Which file.
         path: PathBuf,
     },
-    /// Somebody removed the folder, and another process has begun a journal in the new one.
+    /// The directory was removed, and another process has started a journal in the new one.
     #[error(
-        "another process writes {}: give each operator a data folder of its own",
+        "another process writes {}: give each operator its own data directory",
         path.display()
     )]
     Taken {
-        /// Which file.
         path: PathBuf,
     },
-    /// An earlier failure was not mended.
+    /// An earlier failure has not been repaired.
     #[error("{} is not open", path.display())]
     Closed {
-        /// Which file.
         path: PathBuf,
     },
 }

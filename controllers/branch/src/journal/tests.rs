@@ -527,7 +527,7 @@ fn a_full_disk_is_told_and_the_journal_works_again_when_there_is_room() {
     let (mut journal, recovered) = scene.start();
     assert_eq!(numbers(&recovered), [1], "what is there can be read");
     let trouble = recovered.trouble.unwrap().to_string();
-    assert!(trouble.contains("writing the successor of"), "{trouble}");
+    assert!(trouble.contains("writing the replacement for"), "{trouble}");
     assert!(trouble.contains("free space"), "{trouble}");
     let error = accept(&mut journal, 2, &all[1]).unwrap_err();
     assert!(matches!(error, JournalError::Closed { .. }), "{error}");

@@ -1,4 +1,4 @@
-//! Writes the journal beside the loop: one job at a time, which takes everything that waits and syncs once.
+//! Writes the journal off the actor loop. One job runs at a time; it takes everything queued and syncs once.
 
 use std::sync::Arc;
 
@@ -15,20 +15,20 @@ use crate::journal::{
 use crate::message::{BranchMessage, Event};
 use crate::metrics::BranchMetrics;
 
-/// How long a journal is left alone that failed, or that holds writes which cannot be published, in milliseconds.
+/// Interval between checks of a journal that failed or contains unpublishable writes, in milliseconds.
 const REPAIR_INTERVAL: Millis = 10_000;
-/// How many notes may wait. There is one Git job, and it waits for each.
+/// Capacity of the queue of push records. The single Git job waits for each one.
 const NOTES: usize = 4;
 
-/// Events that are served together, and who waits for that.
+/// Events that are handled together, and their waiting senders.
 #[derive(Default)]
 pub(super) struct Batch {
     pub(super) events: Vec<Event>,
     /// The folder that the target of each delivery has, in their order.
     pub(super) folders: Vec<Option<FolderPath>>,
-    /// Told once the events are in the machine.
+    /// Signalled once the state machine has the events.
     pub(super) taken: Vec<oneshot::Sender<()>>,
-    /// Given back at the same time.
+    /// Inbox permits, released at the same time.
     pub(super) room: Vec<OwnedSemaphorePermit>,
 }
 
@@ -58,21 +58,21 @@ fn saves(events: &[Event]) -> impl Iterator<Item = Entry<'_>> {
     })
 }
 
-/// A push that the Git job is about to make. It waits for the answer.
+/// A push that the Git job waits to have journaled before sending it.
 struct Note {
     sent: Sent,
     noted: oneshot::Sender<()>,
 }
 
-/// A journal, and what an earlier writer left in it.
+/// A journal and its recovered state.
 pub(super) type Read = (Box<dyn Journal>, Recovered);
 
-/// Owns the journal while nothing is written.
+/// Owns the journal between write jobs.
 pub(super) struct JournalWriter {
     /// `None` while a job holds it, and where no journal is kept.
     journal: Option<Box<dyn Journal>>,
     job: Option<Job>,
-    /// A job that has not come back in time. Nobody waits for it; it brings the journal back if it ever ends.
+    /// A job that timed out. Nothing waits for it, but it returns the journal if it ever ends.
     lost: Option<JoinHandle<Done>>,
     next: DeliveryNumber,
     notes: mpsc::Receiver<Note>,
@@ -81,28 +81,28 @@ pub(super) struct JournalWriter {
     note_sender: mpsc::Sender<Note>,
     settled: Vec<Settled>,
     state: JournalState,
-    /// The monotonic moment from which the journal is worth another look.
+    /// Monotonic time of the next repair check.
     repair_at: Millis,
     sensitivity: Sensitivity,
-    /// How long one job may take before nobody waits for it, in milliseconds.
+    /// Timeout of one job, in milliseconds.
     timeout: Millis,
     branch: GitBranchKey,
     clock: Arc<dyn Clock>,
     metrics: BranchMetrics,
 }
 
-/// A job that writes, and what waits for it.
+/// A running write job and its waiting senders.
 struct Job {
     handle: JoinHandle<Done>,
     /// What is written; its events are in `work`.
     batch: Batch,
     notes: Vec<Note>,
     work: Arc<Work>,
-    /// The monotonic moment from which it is waited for no longer.
+    /// Monotonic deadline of the job.
     silent_at: Millis,
 }
 
-/// What one job writes.
+/// Input of a write job.
 struct Work {
     events: Vec<Event>,
     folders: Vec<Option<FolderPath>>,
@@ -110,7 +110,7 @@ struct Work {
     settled: Vec<Settled>,
 }
 
-/// What came of it.
+/// Result of a write job.
 struct Done {
     journal: Box<dyn Journal>,
     result: Result<Appended, JournalError>,
@@ -149,7 +149,7 @@ impl JournalWriter {
         }
     }
 
-    /// Starts to read what an earlier writer left.
+    /// Starts recovery of the previous writer's journal.
     pub(super) fn read(&mut self) -> Option<JoinHandle<Read>> {
         let mut journal = self.journal.take()?;
         Some(tokio::task::spawn_blocking(move || {
@@ -158,9 +158,9 @@ impl JournalWriter {
         }))
     }
 
-    /// Says that what an earlier writer left has not been read for too long.
+    /// Reports that recovery is taking too long.
     pub(super) fn report_unread(&mut self) {
-        tracing::error!(branch = %self.branch, "the journal cannot be read, and nothing is written before it is");
+        tracing::error!(branch = %self.branch, "cannot read the journal; writes are blocked until it has been read");
         let since = self.clock.now().wall;
         self.state = JournalState::Unread { since };
     }
@@ -170,7 +170,7 @@ impl JournalWriter {
         now.saturating_add(self.timeout)
     }
 
-    /// Takes what was read, as the event that tells the machine of it.
+    /// Converts the recovered state into an event for the state machine.
     pub(super) async fn take_read(
         &mut self,
         read: Result<Read, tokio::task::JoinError>,
@@ -194,7 +194,7 @@ impl JournalWriter {
             return None;
         }
         let (writes, pushes) = (recovered.deliveries.len(), recovered.sent.len());
-        tracing::info!(branch = %self.branch, writes, pushes, "an earlier writer left accepted writes");
+        tracing::info!(branch = %self.branch, writes, pushes, "recovered accepted writes from the journal");
         Some(Event::Recovered {
             deliveries: recovered.deliveries,
             sent: recovered.sent,
@@ -202,7 +202,7 @@ impl JournalWriter {
         })
     }
 
-    /// Returns where the Git job notes its pushes; `None` where no journal is kept.
+    /// Returns the ledger for the Git job's pushes; `None` without a journal.
     pub(super) fn ledger(&self) -> Option<Box<dyn Ledger>> {
         let notes = JournalLedger(self.note_sender.clone());
         (self.state != JournalState::Off).then(|| Box::new(notes) as Box<dyn Ledger>)
@@ -229,9 +229,9 @@ impl JournalWriter {
         self.job.is_some()
     }
 
-    /// Waits for the next thing that is the desk's own to do, and does it: a job that ends, a push to note, the time to
-    /// mend, or writes that are settled. Returns the batch that is written, if that was it. While the branch
-    /// `cannot_publish`, nothing else may come along to notice that somebody removed the file.
+    /// Waits for and handles the next journal task: a finished job, a push to record, a due repair, or settled writes.
+    /// Returns the batch if one was written. While the branch `cannot_publish`, nothing else may come along to detect
+    /// that the file was removed.
     pub(super) async fn next(&mut self, clock: &dyn Clock, cannot_publish: bool) -> Batch {
         if self.is_busy() {
             return self.written(clock).await;
@@ -252,7 +252,7 @@ impl JournalWriter {
         self.write(Batch::default()).unwrap_or_default()
     }
 
-    /// Says whether something waits to be written that nobody waits for.
+    /// Returns whether settlements are queued; no sender waits for those.
     fn has_settled(&self) -> bool {
         !self.settled.is_empty() && self.journal.is_some()
     }
@@ -261,15 +261,15 @@ impl JournalWriter {
         matches!(self.state, JournalState::Failing { .. })
     }
 
-    /// Starts to write whatever waits, and the batch. Returns the batch when there is nothing to wait for: no journal
-    /// is kept, or it failed and its time has not come.
+    /// Starts writing the batch and everything queued. Returns the batch at once if there is no journal, or if it has
+    /// failed and no repair is due.
     pub(super) fn write(&mut self, batch: Batch) -> Option<Batch> {
         while let Ok(note) = self.notes.try_recv() {
             self.taken_notes.push(note);
         }
         let notes = std::mem::take(&mut self.taken_notes);
         let now = self.clock.now().monotonic;
-        // A journal that fails still has to learn what becomes of the writes in it.
+        // A failing journal must still track the settlement of its writes.
         let has_news = !notes.is_empty() || !self.settled.is_empty();
         let waits = self.is_failing() && now < self.repair_at && !has_news;
         let journal = self.journal.take_if(|_| !waits);
@@ -297,7 +297,7 @@ impl JournalWriter {
         None
     }
 
-    /// Waits for the running job, or until it has been silent for too long, and returns its batch.
+    /// Waits until the running job ends or times out, and returns its batch.
     async fn written(&mut self, clock: &dyn Clock) -> Batch {
         let Some(job) = &mut self.job else {
             return std::future::pending().await;
@@ -310,7 +310,7 @@ impl JournalWriter {
         let Some(job) = self.job.take() else {
             return Batch::default();
         };
-        // Whether or not it could be noted, the push goes on: mirroring does not stop with the disk.
+        // The push proceeds even if it could not be recorded: a disk failure must not stop mirroring.
         job.notes.into_iter().for_each(Note::answer);
         let mut batch = job.batch;
         let deliveries = u64::try_from(batch.folders.len()).unwrap_or(u64::MAX);
@@ -336,7 +336,7 @@ impl JournalWriter {
                     .note_journalled(appended.kept, appended.unkeyed);
                 self.repair_at = clock.now().monotonic.saturating_add(REPAIR_INTERVAL);
                 if self.is_failing() {
-                    tracing::info!(branch = %self.branch, "the journal works again");
+                    tracing::info!(branch = %self.branch, "the journal is writable again");
                 }
                 self.state = JournalState::Healthy;
             }
@@ -348,7 +348,7 @@ impl JournalWriter {
         batch
     }
 
-    /// Writes what is settled and lets go of the journal.
+    /// Writes the remaining settlements and closes the journal.
     pub(super) async fn close(mut self, clock: &dyn Clock) {
         if self.is_busy() {
             self.written(clock).await;
@@ -363,7 +363,7 @@ impl JournalWriter {
         let since = match &self.state {
             JournalState::Failing { since, .. } => *since,
             JournalState::Off | JournalState::Healthy | JournalState::Unread { .. } => {
-                tracing::error!(branch = %self.branch, %error, "the journal fails; changes are mirrored without it");
+                tracing::error!(branch = %self.branch, %error, "cannot write the journal; changes are mirrored without it");
                 now.wall
             }
         };
@@ -377,7 +377,7 @@ impl JournalWriter {
 
 impl Work {
     fn carry_out(&self, mut journal: Box<dyn Journal>) -> Done {
-        // What is settled first, so that a record of a push never stands before the end of the one before it.
+        // Settlements first, so that a push record never precedes the settlement of the previous push.
         let mut entries: Vec<_> = self.settled.iter().map(Entry::Settled).collect();
         entries.extend(self.accepted());
         entries.extend(saves(&self.events));
@@ -428,7 +428,7 @@ impl Work {
             })
     }
 
-    /// Returns what is needed elsewhere of work that still goes on.
+    /// Copies the parts of the work that are needed while its job is still running.
     fn again(&self) -> Self {
         Self {
             events: self.events.clone(),
@@ -446,7 +446,7 @@ impl Note {
     }
 }
 
-/// The desk, as the Git job sees it.
+/// The Git job's interface to the journal writer.
 struct JournalLedger(mpsc::Sender<Note>);
 
 impl Ledger for JournalLedger {
@@ -461,7 +461,7 @@ impl Ledger for JournalLedger {
     }
 }
 
-/// Waits for a job that nobody waited for any more, and returns its journal.
+/// Waits for a job that timed out earlier, and returns its journal.
 async fn found(lost: &mut Option<JoinHandle<Done>>) -> Box<dyn Journal> {
     match lost {
         Some(lost) => joined(lost.await).await.journal,
@@ -469,8 +469,8 @@ async fn found(lost: &mut Option<JoinHandle<Done>>) -> Box<dyn Journal> {
     }
 }
 
-/// Goes on with what a job returned. A job that broke down takes the branch writer with it, for it held what was to be
-/// accepted; nobody was told that it is, and the writer that follows reads the journal.
+/// Unwraps a job's result. A panic in the job also ends the branch writer, because the job owned the changes being
+/// accepted. They were not acknowledged, and the next writer reads the journal.
 async fn joined<T>(ended: Result<T, tokio::task::JoinError>) -> T {
     match ended {
         Ok(value) => value,

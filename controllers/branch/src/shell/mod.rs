@@ -1,4 +1,4 @@
-//! Runs the machine: inbox, clock, timers, the Git job, the journal. No decisions.
+//! The I/O shell around the state machine: inbox, clock, timers, Git job and journal. It makes no decisions.
 
 mod journal_writer;
 
@@ -25,17 +25,16 @@ use crate::record::{Line, Recorder, effects_without_content, without_content};
 use crate::state::{BranchIdentity, BranchState, Settings};
 use journal_writer::{Batch, JournalWriter};
 
-/// How many Git jobs run at once, in all branches. Each takes a thread of the runtime's pool, of which there are 512,
-/// and may wait for another one: to write the journal, or to read a key. So they must not take them all.
+/// Limits concurrent Git jobs across all branches. Each uses one of the runtime's 512 blocking threads and may wait for
+/// a second one to write the journal or read a key, so the jobs must not use them all.
 static GIT_JOBS: Semaphore = Semaphore::const_new(256);
 
-/// Tells the time. Tests move it by hand.
+/// Source of the current time. Tests advance it manually.
 pub trait Clock: Send + Sync {
-    /// Returns this moment.
     fn now(&self) -> Now;
 }
 
-/// The clocks of the machine that the process runs on.
+/// The system's wall and monotonic clocks.
 #[derive(Debug)]
 pub struct SystemClock {
     started: Instant,
@@ -63,16 +62,16 @@ impl Clock for SystemClock {
     }
 }
 
-/// Everything that a branch writer is started with.
+/// The branch writer actor.
 pub struct BranchActor {
     state: BranchState,
     git_context: Option<GitContext>,
-    /// A way to the remote that waits for the running job to end.
+    /// A replacement remote, applied when the running job ends.
     next_remote: Option<Box<dyn repository::Remote>>,
     inbox: mpsc::Receiver<Envelope>,
-    /// What the inbox held and nobody has opened.
+    /// Messages received from the inbox and not handled yet.
     waiting: VecDeque<Envelope>,
-    /// What is fed once nothing waits any more. From then on nothing is taken in.
+    /// The final event, handled once the queue is empty. No new messages are accepted after it is set.
     last: Option<Event>,
     takes_in: bool,
     journal_writer: JournalWriter,
@@ -84,17 +83,17 @@ pub struct BranchActor {
     metrics: BranchMetrics,
     recorder: Option<(Recorder, String)>,
     host_limiter: HostPermits,
-    /// A turn that was asked for.
+    /// A pending permit request.
     coming: Option<Incoming>,
-    /// The turn that came, until a job has it.
+    /// Granted permits, until a job takes them.
     leave: Option<JobPermits>,
     job: Option<Job>,
-    /// A cycle was asked for and there is nothing to run it with.
+    /// A cycle was requested but cannot be started.
     cannot_start: bool,
     spare: Box<dyn Fn() -> Option<GitContext> + Send>,
 }
 
-/// What a Git job needs before it may begin: a turn at the host, and a thread.
+/// The permits that a Git job needs: one for the host and one for a thread.
 type JobPermits = (Permit, Option<SemaphorePermit<'static>>);
 type Incoming = Pin<Box<dyn Future<Output = JobPermits> + Send>>;
 
@@ -102,31 +101,28 @@ type Incoming = Pin<Box<dyn Future<Output = JobPermits> + Send>>;
 type Job = Pin<Box<dyn Future<Output = JobEnd> + Send>>;
 type JobEnd = Result<(GitContext, CycleOutcome), JoinError>;
 
-/// What joins a branch writer to the rest of the process.
+/// The branch writer's connections to the rest of the process.
 pub struct Dependencies {
-    /// Tells the time.
     pub clock: Arc<dyn Clock>,
-    /// Where people are told what happened; a full channel drops and counts.
+    /// Channel for Events; when it is full, occurrences are dropped and counted.
     pub occurrences: mpsc::Sender<Occurrence>,
-    /// What is counted.
     pub metrics: BranchMetrics,
-    /// Where steps are written down, if anywhere.
+    /// Optional recorder of state machine steps.
     pub recorder: Option<Recorder>,
-    /// Where accepted writes are kept until they are settled, if anywhere.
+    /// Optional journal of accepted writes.
     pub journal: Option<Box<dyn Journal>>,
-    /// How long the journal may take to be written before changes are taken without it, in milliseconds (usually
-    /// 30,000).
+    /// Journal write timeout in milliseconds (usually 30,000), after which changes are accepted without it.
     pub disk_timeout: Millis,
-    /// Which types are sensitive now; what an earlier writer accepted may have been judged by another list.
+    /// The currently sensitive types; a previous writer may have used a different list.
     pub sensitivity: Sensitivity,
-    /// What all branch writers of the process share, so that not all of them speak with one host at once.
+    /// Limits sessions per host across all branch writers of the process.
     pub host_limiter: Arc<HostLimiter>,
-    /// Makes a new workshop after a job broke down and took the old one with it.
+    /// Creates a new context after a crashed job has lost the old one.
     pub spare: Box<dyn Fn() -> Option<GitContext> + Send>,
 }
 
 impl BranchActor {
-    /// Prepares a branch writer and the handle to talk to it. It does nothing until it is [`run`](Self::run).
+    /// Creates a branch writer and its handle. It does nothing until it is [`run`](Self::run).
     pub fn new(
         identity: BranchIdentity,
         settings: Settings,
@@ -230,21 +226,21 @@ impl BranchActor {
                 ended = ended.or(self.feed(event));
             }
             for taken in batch.taken {
-                // Whoever handed it over may have stopped waiting.
+                // The sender may have stopped waiting.
                 let _gone = taken.send(());
             }
             self.publish();
         }
-        // A turn that may still come is somebody else's.
+        // Cancel a pending permit request, so that another branch gets the permit.
         self.coming = None;
         self.leave = None;
         self.journal_writer.close(self.clock.as_ref()).await;
         ended.unwrap_or_default()
     }
 
-    /// Reads what an earlier writer left, which comes before everything else, and returns the first event. Nothing is
-    /// written before that: what it holds is older than what comes in. While the disk is silent people are told, letters
-    /// are taken and wait, and a process that stops does not wait.
+    /// Recovers the previous writer's journal and returns the first event. Nothing is written before that, because its
+    /// content is older than incoming changes. A slow disk is reported, messages are queued meanwhile, and shutdown
+    /// does not wait for it.
     async fn recover(&mut self, shutdown: &CancellationToken) -> Option<Event> {
         let Some(mut reading) = self.journal_writer.read() else {
             return Some(Event::Deadline);
@@ -268,21 +264,21 @@ impl BranchActor {
         Some(recovered.unwrap_or(Event::Deadline))
     }
 
-    /// Takes nothing more in. What was handed over before is served first, and the event last of all.
+    /// Stops accepting messages. Queued ones are handled first, then `last`.
     fn wind_down(&mut self, last: Event) {
         self.inbox.close();
         self.takes_in = false;
         while let Ok(envelope) = self.inbox.try_recv() {
             self.waiting.push_back(envelope);
         }
-        // A process that stops does not wait for a branch that is given up.
+        // Shutdown does not wait for a retiring branch.
         self.last = Some(last);
     }
 
-    /// Notes what the inbox holds, in order.
+    /// Queues the inbox's messages in order.
     fn receive(&mut self, envelope: Option<Envelope>) {
         let Some(envelope) = envelope else {
-            // Everybody let go of the handle: nothing more will come.
+            // All handles were dropped, so no more messages will come.
             return self.wind_down(Event::ShutDown);
         };
         self.waiting.push_back(envelope);
@@ -295,11 +291,11 @@ impl BranchActor {
         !self.journal_writer.is_busy() && (!self.waiting.is_empty() || self.last.is_some())
     }
 
-    /// Takes what waits, as much of it as the disk is written for at once. Returns what needs no disk.
+    /// Takes queued messages, up to one journal batch. Returns those that need no disk write.
     fn take_waiting(&mut self) -> Batch {
         let mut batch = Batch::default();
         while let Some(envelope) = self.waiting.pop_front() {
-            // The folder of a target has to be known before a change for it is written down.
+            // A target's folder must be known before a change for it is journaled.
             let is_settings = matches!(
                 envelope.letter,
                 InboxItem::Message(BranchMessage::ConfigureTarget(_))
@@ -404,7 +400,7 @@ impl BranchActor {
         let permit = self.host_limiter.clone().wait();
         self.coming = Some(Box::pin(async move {
             let permit = permit.await;
-            // It is never closed; without one the job would run all the same.
+            // The semaphore is never closed; the job would also run without a permit.
             (permit, GIT_JOBS.acquire().await.ok())
         }));
     }
@@ -424,7 +420,7 @@ impl BranchActor {
         }
         let metrics = self.metrics.clone();
         let work = move || {
-            // A job goes on when nobody waits for it any more, and has its thread until then.
+            // An abandoned job keeps running, and keeps its thread until it ends.
             let _held = thread;
             let started = Instant::now();
             let may_push =
@@ -463,7 +459,7 @@ impl BranchActor {
                 Event::CycleDone(Box::new(outcome))
             }
             Err(error) => {
-                tracing::error!(branch = %self.state.identity().key, %error, "the Git job broke down");
+                tracing::error!(branch = %self.state.identity().key, %error, "the Git job crashed");
                 Event::CycleLost
             }
         }
@@ -475,7 +471,7 @@ impl BranchActor {
         if dropped.why.is_loss() {
             tracing::warn!(
                 %branch, %target, reason, changes = dropped.count,
-                "accepted changes are let go; a snapshot brings their state without their authors"
+                "dropped accepted changes; a resync restores their state without their authors"
             );
         }
         self.metrics.note_dropped(dropped.why, dropped.count);
@@ -504,7 +500,7 @@ impl BranchActor {
             Occurrence::Refused { target, refusal } => {
                 tracing::warn!(%branch, %target, code = %refusal.code, "not written: {refusal}");
             }
-            // Said by whoever removes the journal, when no writer is there to say it.
+            // Reported by the code that removes the journal, when no writer exists.
             Occurrence::GivenUp { .. } => {}
         }
         if self.occurrences.try_send(occurrence).is_err() {
@@ -530,7 +526,7 @@ async fn sleep_until(deadline: Option<u64>, clock: &dyn Clock) {
     }
 }
 
-/// Returns who a record's branch works for, how it behaves and who commits, for replaying it.
+/// Creates the state machine for a replay from a record's identity, settings and committer.
 pub fn restart(line: &Line) -> Option<BranchState> {
     match line {
         Line::Started {

@@ -1,7 +1,7 @@
-//! Which local stores and journals are removed, and when.
+//! Removal of local stores and journals.
 //!
-//! A journal that goes with changes in it takes their authors along, so how many they are is told and counted. Reading and
-//! removing takes as long as the disk takes, so both are done beside the loop, on files that have another name by then.
+//! Removing a journal with unsettled changes loses their authors, so their number is reported and counted. Reading and
+//! removal can be slow, so they run off the supervisor loop, on files that have already been renamed.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use super::{Fleet, RestartKind};
 use crate::stores;
 
 impl Fleet {
-    /// Removes what the writer of a `GitBranch` left, which has ended or never started.
+    /// Removes the files of a `GitBranch` whose writer has stopped or never started.
     pub(super) fn remove_store(&mut self, branch: &GitBranchKey, uid: &Uid) {
         let incarnation = self.new_incarnation();
         match stores::set_journal_aside(&self.settings.data_dir, uid, incarnation) {
@@ -27,7 +27,7 @@ impl Fleet {
                     .spawn_blocking(move || removal.remove_journals(&journals));
             }
             Err(error) => {
-                tracing::warn!(%branch, %error, "a journal that is not needed any more cannot be removed");
+                tracing::warn!(%branch, %error, "cannot remove an unused journal");
             }
         }
         match stores::set_aside(&self.settings.data_dir, uid, incarnation) {
@@ -36,12 +36,12 @@ impl Fleet {
                 self.actors.spawn_blocking(move || stores::remove(&folder));
             }
             Err(error) => {
-                tracing::warn!(%branch, %error, "a local store that is not needed any more cannot be removed");
+                tracing::warn!(%branch, %error, "cannot remove an unused local store");
             }
         }
     }
 
-    /// Removes what an earlier process left for a `GitBranch` that is about to go and has no writer.
+    /// Removes the files that a previous process left for a `GitBranch` that is being deleted and has no writer.
     pub(super) fn forget_branch(&mut self, branch: &GitBranchKey, uid: &Uid) {
         if !self.uids_in_use().contains(uid) {
             self.remove_store(branch, uid);
@@ -66,12 +66,12 @@ impl Fleet {
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot look for local stores whose GitBranch is gone");
+                tracing::warn!(%error, "cannot list the local stores of deleted GitBranches");
             }
         }
     }
 
-    /// Returns the incarnations that a writer runs for, or waits to.
+    /// Returns the UIDs that have a running or scheduled writer.
     fn uids_in_use(&self) -> BTreeSet<Uid> {
         let running = self.branches.values().map(|slot| slot.order.uid.clone());
         let waiting = self.restarts.iter().filter_map(|again| match again {
@@ -90,9 +90,9 @@ impl Fleet {
     }
 }
 
-/// Removes journals and tells what goes with them.
+/// Removes journals and reports the changes lost with them.
 struct Removal {
-    /// Whose they are, if that is known.
+    /// The journals' owner, if known.
     branch: Option<(GitBranchKey, Uid)>,
     metrics: Metrics,
     occurrences: mpsc::Sender<Occurrence>,
@@ -115,17 +115,17 @@ impl Removal {
             let count = unsettled;
             let reported = Occurrence::GivenUp { branch, uid, count };
             if let Err(error) = self.occurrences.try_send(reported) {
-                tracing::debug!(%error, "an Event is dropped");
+                tracing::debug!(%error, "dropped an Event");
             }
         }
     }
 
-    /// Tells what is in a journal that goes. Returns how many changes.
+    /// Reports the unsettled changes in a journal that is being removed, and returns their number.
     fn report_journal(&self, journal: &Path) -> u64 {
         let left = match Left::read(journal) {
             Ok(left) => left,
             Err(error) => {
-                tracing::warn!(journal = %journal.display(), %error, "a journal goes unread");
+                tracing::warn!(journal = %journal.display(), %error, "removing a journal that cannot be read");
                 return 0;
             }
         };
@@ -137,7 +137,7 @@ impl Removal {
                 repository = owner.map(|owner| owner.repository.to_string()),
                 branch = owner.map(|owner| owner.branch.as_str().to_owned()),
                 changes = left.unsettled,
-                "a journal goes with accepted changes that were not published; a snapshot brings their state without their authors"
+                "removing a journal with accepted changes that were not published; a resync restores their state without their authors"
             );
         }
         left.unsettled

@@ -1,4 +1,4 @@
-//! The one loop that owns every actor.
+//! The supervisor loop that owns all actors.
 
 mod local_stores;
 mod published;
@@ -31,31 +31,26 @@ use crate::workers::{BranchSlot, Lookups, SourceSlot, enlist_branch, enlist_sour
 
 /// How many commands may wait.
 const INBOX_CAPACITY: usize = 64;
-/// How long actors may take to end after the budget, once their conversations were cut off.
+/// Time that actors get to exit after the shutdown budget has run out and their Git sessions were aborted.
 const CUT_OFF: Duration = Duration::from_secs(3);
 /// How long branch writers keep accepting changes from sources that are stopping.
 const SOURCE_STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What the actors are started with.
+/// Configuration and shared dependencies of the actors.
 #[derive(Clone)]
 pub struct Settings {
-    /// Where local stores live.
+    /// Directory for local stores and journals.
     pub data_dir: PathBuf,
-    /// How branch writers behave.
     pub branch: branch::Settings,
-    /// How sources behave.
     pub source: source::Settings,
-    /// Tells the time.
     pub clock: Arc<dyn Clock>,
-    /// Where people are told what happened.
+    /// Channel for occurrences that become Events.
     pub occurrences: mpsc::Sender<Occurrence>,
-    /// What branch writers count.
     pub branch_metrics: branch::metrics::Metrics,
-    /// What sources count.
     pub source_metrics: source::Metrics,
-    /// Where the steps of branch writers are written down, if anywhere.
+    /// Optional recorder of the branch writers' steps.
     pub recorder: Option<Recorder>,
-    /// How long branch writers may take to publish what they hold when the process stops.
+    /// Time that branch writers get to publish their pending writes at shutdown.
     pub shutdown_budget: Duration,
 }
 
@@ -74,19 +69,18 @@ pub struct Fleet {
     who: BTreeMap<Id, ActorKey>,
     restarts: Restarts<RestartKind>,
     next_incarnation: Incarnation,
-    /// Ends every conversation with a Git server.
+    /// Aborts all Git sessions.
     calls: CancellationToken,
 }
 
-/// What is started again.
+/// The actor to restart.
 enum RestartKind {
     Branch(Box<BranchOrder>),
     Source(Box<SourceOrder>),
 }
 
 impl Fleet {
-    /// Prepares a fleet without actors, and the handle to ask it for some. It writes who runs into the
-    /// directory.
+    /// Creates an empty fleet and its handle. The fleet publishes its running actors to `directory`.
     pub fn new(settings: Settings, directory: DirectoryWriter) -> (Self, FleetHandle) {
         let (sender, commands) = mpsc::channel(INBOX_CAPACITY);
         let handle = FleetHandle {
@@ -116,8 +110,8 @@ impl Fleet {
         self.lookups.fence = Some(fence);
     }
 
-    /// Runs until the token is cancelled; then ends the watches, lets branch writers publish what they hold,
-    /// and returns once all have ended. When the budget is used up, conversations with Git servers are cut off.
+    /// Runs until the token is cancelled, then stops the watches, drains the branch writers and returns once all have
+    /// exited. Git sessions are aborted when the shutdown budget runs out.
     pub async fn run(mut self, shutdown: CancellationToken) {
         loop {
             tokio::select! { biased;
@@ -211,11 +205,11 @@ impl Fleet {
         }
         match &order.journal_key {
             Some(_) => drop(slot.journal_key.set(order.journal_key.clone())),
-            // A key that cannot be had at the moment was a good one.
+            // Keep the current key while none is available: it was valid.
             None => order.journal_key.clone_from(&slot.order.journal_key),
         }
         let signing = order.signing.clone();
-        // Which key is in use is known from the order that stands.
+        // The stored order records which key is in use.
         order.signing.clone_from(&slot.order.signing);
         slot.order = order;
         self.sign(&key, signing).await;
@@ -230,7 +224,7 @@ impl Fleet {
         if stamp(&slot.order.signing) != stamp(&signing) {
             self.lookups.keys.sign(key, signing.as_ref());
             slot.order.signing = signing;
-            // What waited for a key need not wait for the next attempt.
+            // Writes that waited for a key can be retried immediately.
             let _gone = slot.handle.notify(BranchMessage::CredentialChanged).await;
         }
     }
@@ -276,9 +270,9 @@ impl Fleet {
                 let ended = async move {
                     let unpublished = actor.run(cancel.clone()).await;
                     if unpublished > 0 {
-                        // What goes with a branch is counted when its journal goes.
+                        // Changes lost with a branch are counted when its journal is removed.
                         let kept = cancel.is_cancelled();
-                        tracing::warn!(branch = %name, unpublished, kept_in_journal = kept, "ended with writes that were not published");
+                        tracing::warn!(branch = %name, unpublished, kept_in_journal = kept, "stopped with writes that were not published");
                     }
                 };
                 let id = self.actors.spawn(ended).id();
@@ -354,7 +348,7 @@ impl Fleet {
         self.publish_targets();
     }
 
-    /// Takes a target away from where it was: first the watches, then the folder.
+    /// Removes a target from its previous actors: first the watches, then the folder.
     async fn take_away(&mut self, order: &MirrorOrder) {
         let target = &order.config.key;
         if let Some(slot) = self.sources.get(&order.source) {
@@ -368,8 +362,8 @@ impl Fleet {
         }
     }
 
-    /// Tells branch writers and sources what they have not been told yet. A target is known to its branch
-    /// before a watch delivers for it.
+    /// Sends the messages that are due to branch writers and sources. A target is configured on its branch before any
+    /// watch delivers for it.
     async fn send_due(&mut self) {
         let branches = self.branches.iter().filter(|(_, slot)| !slot.retiring);
         let branches = branches
@@ -415,7 +409,7 @@ impl Fleet {
         }
     }
 
-    /// An actor has ended. What was not asked to end is started again.
+    /// Handles an actor's exit, and restarts it unless it was asked to stop.
     fn take_end(&mut self, ended: Result<(Id, ()), JoinError>) {
         let (id, broke_down) = match ended {
             Ok((id, ())) => (id, None),
@@ -425,7 +419,7 @@ impl Fleet {
             return;
         };
         if let Some(error) = &broke_down {
-            tracing::error!(?who, %error, "an actor broke down");
+            tracing::error!(?who, %error, "an actor crashed");
         }
         match who {
             ActorKey::Branch(key) => self.branch_ended(key),
@@ -437,7 +431,7 @@ impl Fleet {
         let Some(slot) = self.branches.remove(&key) else {
             return;
         };
-        // A job that the writer did not wait for must not go on beside the next one.
+        // An abandoned Git job must not run concurrently with the next writer's.
         slot.calls.cancel();
         self.publish_directory();
         if !slot.retiring {
@@ -481,8 +475,7 @@ impl Fleet {
         self.restarts.later(who, what, ran, Instant::now());
     }
 
-    /// An actor that broke down is asked for again as soon as the directory no longer lists it; that must not
-    /// bring its start forward.
+    /// A crashed actor is requested again as soon as it leaves the directory; that must not shorten its backoff.
     fn start_unless_waiting(&mut self, who: &ActorKey, what: RestartKind) {
         if let Some(what) = self.restarts.replace(who, what) {
             self.start(what);
@@ -521,17 +514,17 @@ impl Fleet {
         let in_time = tokio::time::timeout(budget, self.all_ended()).await.is_ok();
         if !in_time {
             tracing::warn!(
-                "the shutdown budget is used up; conversations with Git servers are cut off"
+                "shutdown timed out; aborting open Git sessions"
             );
         }
-        // Even when all have ended: a writer may have left a job behind that it had no use for.
+        // Even if all writers have exited: one may have left an abandoned job running.
         self.calls.cancel();
         if !in_time
             && tokio::time::timeout(CUT_OFF, self.all_ended())
                 .await
                 .is_err()
         {
-            tracing::warn!("ending with actors that have not finished");
+            tracing::warn!("exiting with actors still running");
         }
     }
 

@@ -1,5 +1,4 @@
-//! What everybody may see of the fleet: who runs, which kinds the cluster of each target serves, and
-//! for whom it encrypts.
+//! The fleet's published state: the running actors, and each target's served kinds and encryption keys.
 
 use std::sync::Arc;
 

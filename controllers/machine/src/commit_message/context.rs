@@ -1,4 +1,4 @@
-//! What a template can see of a commit.
+//! The data available to commit message templates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use serde_json::{Map, Value as Json};
 
 use gotemplate::{Object, Value};
 
-/// Stands for the namespace of an object that has none.
+/// Placeholder for the namespace of a cluster-scoped object.
 const CLUSTER: &str = "_cluster";
 
 /// A commit window, or one that a request attached to.
@@ -292,8 +292,8 @@ fn api_version(group: &str, version: &str) -> String {
     }
 }
 
-/// Returns the labels as they are committed. A label of a sensitive object that has the name of an encrypted field is
-/// encrypted with it (D22a), so it is not shown in a message either.
+/// Returns the labels as they are committed. On a sensitive object, a label named like an encrypted field is encrypted
+/// too, so it is omitted from messages.
 fn labels(value: &Map<String, Json>, is_sensitive: bool) -> BTreeMap<String, String> {
     let is_hidden = |key: &str| {
         is_sensitive && (value.contains_key(key) || matches!(key, "data" | "stringData"))

@@ -1,4 +1,4 @@
-//! The built-in wording.
+//! The default commit messages.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use model::{Collection, Delivery, Scope};
 /// How many objects the body of a message lists before it only counts the rest.
 const LISTED: usize = 200;
 
-/// Words a commit of one author's changes: a subject with the count, then one line for each object.
+/// Renders the message for one author's changes: a subject with the count, then one line per object.
 pub(super) fn live(entries: &[&Delivery]) -> String {
     let count = entries.len();
     let mut text = format!(
@@ -36,7 +36,7 @@ pub(super) fn live(entries: &[&Delivery]) -> String {
     text
 }
 
-/// Words a commit of a snapshot.
+/// Renders the message for a snapshot.
 pub(super) fn reconcile(collection: &Collection, changed: usize, resource_version: &str) -> String {
     let mut text = format!("chore: reconcile {changed} {}", collection.type_id.resource);
     if let Scope::Namespace(namespace) = &collection.scope {

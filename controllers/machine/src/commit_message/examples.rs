@@ -1,5 +1,5 @@
-//! Commits that a template is tried on when its target is reconciled. They have what commits differ in: one object or
-//! many, of every operation, with and without namespaces, labels and an author.
+//! Sample commits for validating templates when a target is reconciled. They cover one and many objects, every
+//! operation, and the presence and absence of namespaces, labels and an author.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::TemplateProblem;
 use super::context::{Entry, Live, Reconcile};
 use gotemplate::{Template, Value};
 
-/// What the person of an example asks for. It has what could be taken for a template.
+/// Sample request message. It deliberately contains template syntax.
 const REQUEST: &str = "Double the {{replicas}} of the shop\n\nfor the sale";
 
 /// Tries a template for a window of live writes.
@@ -122,7 +122,7 @@ fn windows() -> [(&'static str, &'static str, Vec<Entry>); 3] {
             "system:serviceaccount:shop:deployer",
             vec![created, changed, of_cluster, removed],
         ),
-        ("one changed object by nobody known", "", alone),
+        ("one changed object with an unknown author", "", alone),
     ]
 }
 

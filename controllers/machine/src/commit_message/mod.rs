@@ -1,8 +1,8 @@
-//! What a commit says: by the templates of its target, or the built-in wording where there is none. Pure.
+//! Commit messages, rendered from a target's templates or the defaults. Pure.
 //!
-//! A template that is refused here never reaches a commit; one that fails on a commit that no example foresaw gives way
-//! to the built-in wording, so that no write waits for its words. [`defaults`] is that wording, [`context`] is what a
-//! template can see, [`examples`] are what it is tried on, and [`gotemplate`] is the language.
+//! A template that fails validation is never used. One that fails later on a real commit falls back to the default
+//! message, so a template never blocks a write. [`defaults`] has the default messages, [`context`] the data available
+//! to templates, [`examples`] the validation samples, and [`gotemplate`] the template language.
 
 mod context;
 mod defaults;
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use self::context::{Entry, Live, Reconcile};
 use gotemplate::{Template, TemplateError, Value};
 
-/// How the commits of one target are worded.
+/// The parsed commit message templates of one target.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "Sources", into = "Sources")]
 pub struct MessageTemplates {
@@ -27,80 +27,75 @@ pub struct MessageTemplates {
     request: Option<Arc<Template>>,
 }
 
-/// The templates as they are written.
+/// The unparsed templates.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sources {
     /// For a window of live writes.
     pub live: Option<String>,
     /// For a snapshot.
     pub reconcile: Option<String>,
-    /// For a window that somebody's request attached to.
+    /// For a window with an attached CommitRequest.
     pub request: Option<String>,
 }
 
-/// What is wrong with a template.
+/// A template validation error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TemplateProblem {
-    /// It cannot be read, or not be executed on an example.
+    /// The template fails to parse, or to execute on an example.
     #[error("spec.commit.message.{field}, {error}")]
     Template {
-        /// Which template.
         field: &'static str,
         /// What is wrong, and where.
         error: TemplateError,
     },
-    /// It words an example with nothing.
-    #[error("spec.commit.message.{field} prints nothing for {example}; a commit needs words")]
+    /// The template renders an empty message for an example.
+    #[error("spec.commit.message.{field} prints nothing for {example}; a commit message must not be empty")]
     Blank {
-        /// Which template.
         field: &'static str,
-        /// What it was tried on.
+        /// The example that failed.
         example: &'static str,
     },
-    /// It leaves out what the person wrote who asked for the commit.
+    /// The request template omits the CommitRequest's message.
     #[error(
         "spec.commit.message.requestTemplate does not print {{{{.RequestMessage}}}} for {example}; \
          the message of a request must be in its commit"
     )]
     RequestMessageMissing {
-        /// What it was tried on.
+        /// The example that failed.
         example: &'static str,
     },
 }
 
-/// The words of one commit.
+/// A rendered commit message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
-    /// The words.
     pub text: String,
-    /// Why the target's own template was not used although there is one.
+    /// The reason for falling back from the target's template to the default message.
     pub fell_back: Option<String>,
 }
 
-/// A commit window as it is worded.
+/// Input for the message of a commit window.
 #[derive(Debug, Clone, Copy)]
 pub struct LiveCommit<'a> {
     /// Who made the changes.
     pub author: &'a Author,
-    /// The target.
     pub target: &'a ObjectName,
     /// The changes, in the order in which their objects were first seen.
     pub entries: &'a [&'a Delivery],
 }
 
-/// A snapshot as it is worded.
+/// Input for the message of a snapshot.
 #[derive(Debug, Clone, Copy)]
 pub struct ReconcileCommit<'a> {
-    /// The target.
     pub target: &'a ObjectName,
-    /// The snapshot.
     pub snapshot: &'a Snapshot,
     /// How many documents it changes.
     pub changed: usize,
 }
 
 impl MessageTemplates {
-    /// Reads the templates and tries them on examples. Space around a template does not count, and a blank one is none.
+    /// Parses the templates and validates them on examples. Surrounding whitespace is ignored, and a blank template
+    /// counts as unset.
     ///
     /// # Errors
     /// Returns one problem for each template that has any.
@@ -132,13 +127,13 @@ impl MessageTemplates {
         }
     }
 
-    /// Words a commit of one author's changes.
+    /// Renders the message for one author's changes.
     pub fn live(&self, commit: LiveCommit<'_>) -> Message {
         let built_in = || defaults::live(commit.entries);
         word(self.live.as_deref(), built_in, || live_context(commit, ""))
     }
 
-    /// Words the commit of a save: its message verbatim, or framed by the request template.
+    /// Renders the message for a save: its message verbatim, or through the request template.
     pub fn request(&self, commit: LiveCommit<'_>, message: &str) -> Message {
         let context = || live_context(commit, message);
         let worded = word(self.request.as_deref(), || message.to_owned(), context);
@@ -151,7 +146,7 @@ impl MessageTemplates {
         }
     }
 
-    /// Words a commit of a snapshot.
+    /// Renders the message for a snapshot.
     pub fn reconcile(&self, commit: ReconcileCommit<'_>) -> Message {
         let ReconcileCommit {
             target,

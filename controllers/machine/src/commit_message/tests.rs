@@ -128,12 +128,12 @@ fn snapshot(resource_version: &str, scope: Scope) -> Snapshot {
     }
 }
 
-/// The built-in wording of a window, as the guide prints it.
+/// The default message of a window, written as a template.
 const LIVE: &str = "\
 chore: sync {{.Count}} resource{{if ne .Count 1}}s{{end}}
 {{range .Resources}}
 - [{{.Operation}}] {{.APIVersion}}/{{.Resource}}/{{.Namespace}}/{{.Name}}{{end}}";
-/// The built-in wording of a snapshot, as the guide prints it.
+/// The default message of a snapshot, written as a template.
 const RECONCILE: &str = "\
 chore: reconcile {{.Count}} {{or .Resource \"resources\"}}\
 {{with .Namespace}} in {{.}}{{end}}\

@@ -10,9 +10,9 @@ pub use numbers::{DeliveryNumber, Numbers};
 /// A commit that is about to be sent, or was.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sent {
-    /// The commit; those below it that are sent along with it are not named.
+    /// The tip commit of the push; its ancestors in the same push are not listed.
     pub commit: CommitId,
-    /// The tip that it is sent on, below which it cannot be.
+    /// The tip that the push is based on; the commit cannot be older than it.
     pub on: Option<CommitId>,
     /// The writes that are in it and in the commits sent along with it.
     pub numbers: Numbers,
@@ -21,38 +21,34 @@ pub struct Sent {
     pub saves: Vec<crate::save::SentSave>,
 }
 
-/// Writes that need nothing more.
+/// Writes that need no further processing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settled {
-    /// Which.
     pub numbers: Numbers,
-    /// Why not.
     pub how: Settlement,
 }
 
-/// Why a write needs nothing more.
+/// The way in which a write was settled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Settlement {
     /// It is on the remote.
     Published,
-    /// The remote holds what it says already.
+    /// The remote already contains the change.
     Unneeded,
-    /// It was judged and cannot be written.
+    /// It was refused.
     Refused,
-    /// Its target takes nothing, is another one by now, or did not come back. A snapshot brings the state.
+    /// Its target accepts no writes, was replaced, or did not come back. A snapshot restores the state.
     Dropped,
 }
 
-/// A write that was accepted by an earlier writer.
+/// A write that was accepted by a previous writer.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RecoveredDelivery {
-    /// Its number.
     pub number: DeliveryNumber,
     /// The folder that it was meant for, if it was known.
     pub folder: Option<FolderPath>,
-    /// When it arrived, in wall time, which says what shared a commit window with it.
+    /// Wall-clock arrival time, used to reconstruct its commit window.
     #[serde(default)]
     pub arrived: Millis,
-    /// The write.
     pub delivery: Delivery,
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Numbers the changes that one branch accepted, in the order in which it did.
+/// Sequence number of an accepted change on one branch.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -15,10 +15,10 @@ impl DeliveryNumber {
     }
 }
 
-/// A set of numbers. As large as it has gaps, because writes are mostly settled in the order of their acceptance.
+/// A set of delivery numbers, stored as ranges because writes are mostly settled in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Numbers {
-    /// Ranges with both ends, ascending; between two of them at least one number is missing.
+    /// Inclusive, ascending, non-adjacent ranges.
     ranges: Vec<(u64, u64)>,
 }
 
@@ -30,18 +30,15 @@ impl Numbers {
         }
     }
 
-    /// Says whether there is none.
     pub fn is_empty(&self) -> bool {
         self.ranges.is_empty()
     }
 
-    /// Says whether the number is among them.
     pub fn contains(&self, number: DeliveryNumber) -> bool {
         let after = self.ranges.partition_point(|(from, _)| *from <= number.0);
         after > 0 && number.0 <= self.ranges[after - 1].1
     }
 
-    /// Adds a number.
     pub fn insert(&mut self, number: DeliveryNumber) {
         self.add_range(number.0, number.0);
     }
@@ -60,7 +57,7 @@ impl Numbers {
             .flat_map(|(from, to)| (*from..=*to).map(DeliveryNumber))
     }
 
-    /// Returns the first number after all of them; of none, the least there is.
+    /// Returns the number after the largest one, or the lowest number if the set is empty.
     pub fn after_last(&self) -> DeliveryNumber {
         let last = self.ranges.last();
         last.map_or(DeliveryNumber::default(), |(_, to)| {

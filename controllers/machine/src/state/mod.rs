@@ -1,9 +1,8 @@
-//! The pure machine: no clock, no channel, no Git.
+//! The pure state machine: no clock, channel or Git access.
 //!
-//! [`BranchState::step`] takes one event at one moment and says what to do. It owns everything that may
-//! change about a branch. Read [`window`] (what collects), [`writes`] (what waits), [`targets`] (what is
-//! known of each folder), [`retry`] (when to try again), [`permit`] (when a cycle may run)
-//! and [`recovery`] (what an earlier writer left); this file holds the order in which they act.
+//! [`BranchState::step`] takes a time and an event and returns effects. It owns all mutable state of a branch.
+//! [`window`] collects changes, [`writes`] queues them, [`targets`] tracks each folder, [`retry`] handles backoff,
+//! [`permit`] gates cycles, and [`recovery`] handles a previous writer's journal. This file sequences them.
 
 mod outcome;
 mod permit;
@@ -36,12 +35,10 @@ pub use targets::{TargetState, Targets};
 pub use window::OpenWindow;
 pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
 
-/// Who the branch writer works for. Fixed for its life.
+/// The branch that a writer serves. Fixed for the writer's lifetime.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BranchIdentity {
-    /// The `GitBranch`.
     pub key: GitBranchKey,
-    /// The repository.
     pub repository: RepositoryId,
     /// The branch that it writes.
     pub branch: BranchName,
@@ -49,12 +46,12 @@ pub struct BranchIdentity {
     pub parent: Option<BranchName>,
 }
 
-/// How the machine behaves. Times in milliseconds, sizes in bytes.
+/// State machine settings. Times are in milliseconds, sizes in bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     /// How much may be accepted and not yet published before a window closes and intake pauses.
     pub buffer_limit: usize,
-    /// What each waiting item costs on top of its content.
+    /// Overhead charged for each buffered item, in addition to its content.
     pub item_charge: usize,
     /// The least time between two pushes.
     pub push_cooldown: Millis,
@@ -62,29 +59,28 @@ pub struct Settings {
     pub retry_first: Millis,
     /// The longest wait after failures.
     pub retry_longest: Millis,
-    /// After how long an idle branch is looked at again; `None` is never.
+    /// Poll interval of an idle branch; `None` disables polling.
     pub refresh_interval: Option<Millis>,
-    /// How long one cycle may take before it stops starting over, and how long a branch that is given up may
-    /// go on trying to publish.
+    /// Time after which a cycle stops retrying, and for which a retiring branch keeps trying to publish.
     pub cycle_budget: Millis,
-    /// Varies the waits of several branches, so that they do not return to a server together.
+    /// Seed for backoff jitter, so that branches do not retry against a server simultaneously.
     pub jitter_seed: u64,
 }
 
-/// Where the branch is on the remote, as far as the machine knows.
+/// The branch's last confirmed position on the remote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Base {
     /// The tip, or `None` while the branch is not on the remote.
     pub commit: Option<CommitId>,
-    /// When that was proved.
+    /// When the position was confirmed.
     pub proved_at: Now,
-    /// What proved it.
+    /// How the position was confirmed.
     pub proved_by: ProvedBy,
-    /// What the branch would be created from, while it is not on the remote.
+    /// The parent branch, while the branch does not exist on the remote.
     pub parent: Option<board::ParentView>,
 }
 
-/// The machine.
+/// The state machine of one branch writer.
 #[derive(Debug, Clone)]
 pub struct BranchState {
     identity: BranchIdentity,
@@ -98,7 +94,7 @@ pub struct BranchState {
     pending: VecDeque<Arc<PendingWrite>>,
     next_id: WriteId,
     base: Option<Base>,
-    /// The newest commit of somebody else.
+    /// The newest external commit.
     foreign: Option<CommitId>,
     /// Whether the next cycle may plan on the base without asking the remote first.
     trusted: bool,
@@ -111,26 +107,26 @@ pub struct BranchState {
     retry: Option<RetryClock>,
     last_push: Option<(PushView, Now)>,
     intake: IntakeState,
-    /// What an earlier writer left.
+    /// State recovered from a previous writer.
     recovery: Recovery,
     saves: saves::Saves,
     removals: Removals,
-    /// Accepted writes that need nothing more since this step began.
+    /// Writes settled in this step.
     settled: Vec<Settled>,
-    /// Accepted changes that were let go in this step.
+    /// Accepted changes dropped in this step.
     dropped: Vec<Dropped>,
     stopping: Option<Stopping>,
     stopped: bool,
 }
 
-/// How often publishing may fail while the process stops: enough for a host that stumbles, and one that is away does not
-/// keep the next process waiting.
+/// Maximum number of failed publish attempts during shutdown: enough for a transient error, without letting an
+/// unavailable host delay the next process.
 const MAX_DRAIN_ATTEMPTS: u32 = 4;
 
 /// How often the remote is read while a target has refusals. A fix in Git causes no Kubernetes event.
 const RECHECK_INTERVAL: Millis = 10_000;
 
-/// Why and until when the machine ends.
+/// State of a drain before stopping.
 #[derive(Debug, Clone, Copy)]
 struct Stopping {
     /// The monotonic moment after which nothing is tried again.
@@ -142,7 +138,7 @@ struct Stopping {
 }
 
 impl BranchState {
-    /// Starts with nothing known. The first step makes the machine look at the remote.
+    /// Creates the initial state. The first step requests a read of the remote.
     pub fn new(identity: BranchIdentity, settings: Settings, committer: Signature) -> Self {
         Self {
             identity,
@@ -173,7 +169,7 @@ impl BranchState {
         }
     }
 
-    /// Takes one event at one moment and says what to do about it.
+    /// Handles one event at the given time and returns the effects to run.
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
         match event {
@@ -226,7 +222,7 @@ impl BranchState {
             CycleState::Rests => self.next_cycle_at(),
             CycleState::Waits { .. } | CycleState::Runs => self.cycle.report_at(),
         };
-        // While a cycle runs there is nothing to give up: its end is waited for.
+        // The drain deadline does not apply while a cycle runs; its end is awaited.
         let give_up = self
             .stopping
             .filter(|stopping| self.cycle != CycleState::Runs && !self.waits_insisting(*stopping))
@@ -238,12 +234,12 @@ impl BranchState {
             .min()
     }
 
-    /// Returns what readers may know.
+    /// Returns the state to publish on the board.
     pub fn view(&self) -> BranchView {
         crate::report::view(self)
     }
 
-    /// Returns the folder of a target that is on the branch, or will be once the fate of earlier pushes is known.
+    /// Returns the folder of a target that is configured, or will be once earlier pushes are resolved.
     pub fn folder_of(&self, target: &TargetKey) -> Option<model::FolderPath> {
         if let Some(held) = self.recovery.held_config(target) {
             return Some(held.folder.clone());
@@ -256,7 +252,7 @@ impl BranchState {
         self.intake
     }
 
-    /// Says whether the machine ends once what it holds is published or given up.
+    /// Returns whether the state machine is draining and will stop afterwards.
     pub fn is_stopping(&self) -> bool {
         self.stopping.is_some()
     }
@@ -315,7 +311,7 @@ impl BranchState {
     fn stop(&mut self, now: Now, insist: bool) {
         self.close_window(now);
         match &mut self.stopping {
-            // The process does not wait as long as a branch that is given up.
+            // Shutdown waits less long than a retiring branch does.
             Some(stopping) if stopping.insist && !insist => {
                 stopping.insist = false;
                 self.try_at_once(now);
@@ -333,7 +329,7 @@ impl BranchState {
         }
     }
 
-    /// Forgets the wait after a failure, without forgetting the failure.
+    /// Cancels the backoff delay but keeps the failure.
     fn try_at_once(&mut self, now: Now) {
         if let Some(retry) = &mut self.retry {
             retry.retry_at = now;
@@ -387,7 +383,7 @@ impl BranchState {
         }
     }
 
-    /// Asks for a cycle with everything that is known now, however long its turn was waited for.
+    /// Requests a cycle with the current state, however long the wait for the permit was.
     fn start_cycle(&mut self, now: Now, effects: &mut Vec<Effect>) {
         if self.stopped || !matches!(self.cycle, CycleState::Waits { .. }) {
             return;
@@ -411,7 +407,7 @@ impl BranchState {
         effects.push(Effect::RunCycle(Box::new(request)));
     }
 
-    /// Says whether a branch that is given up waits for its turn: it has its try however long the others take.
+    /// Returns whether a retiring branch is waiting for a permit. It gets its attempt however long the queue is.
     fn waits_insisting(&self, stopping: Stopping) -> bool {
         stopping.insist && matches!(self.cycle, CycleState::Waits { .. })
     }
@@ -439,8 +435,8 @@ impl BranchState {
         }
     }
 
-    /// Intake pauses while the buffer is full. During an outage it stays paused until a push lands, even when
-    /// something else makes room: what would come in could not go out.
+    /// Pauses intake while the buffer is full. During an outage it stays paused until a push lands, even if room is
+    /// freed otherwise, because new changes could not be published.
     fn settle_intake(&mut self) {
         let full = self.buffered_bytes() >= self.settings.buffer_limit;
         let latched = self.intake == IntakeState::Paused && self.retry.is_some();
@@ -464,7 +460,7 @@ impl BranchState {
     }
 }
 
-/// What [`report`](crate::report) reads; nothing here changes anything.
+/// Read-only accessors for [`report`](crate::report).
 impl BranchState {
     pub fn identity(&self) -> &BranchIdentity {
         &self.identity
@@ -498,7 +494,7 @@ impl BranchState {
         self.retry.as_ref()
     }
 
-    /// Returns since when a turn at the host is waited for, once that takes long.
+    /// Returns the start of the wait for a host permit, once it is long enough to report.
     pub(crate) fn waits_since(&self) -> Option<Now> {
         self.cycle.reported_since()
     }
@@ -507,7 +503,7 @@ impl BranchState {
         self.last_push.as_ref().map(|(view, _)| view)
     }
 
-    /// Returns what an earlier writer left and what has to wait for it.
+    /// Returns the recovered writes and the messages that are held behind them.
     pub(crate) fn recovered(&self) -> impl Iterator<Item = board::PendingView> + '_ {
         self.recovery.pending()
     }

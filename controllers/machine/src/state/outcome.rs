@@ -1,4 +1,4 @@
-//! What the end of a cycle means.
+//! Applies the outcome of a cycle to the state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::cycle::{
 use crate::effect::{DropReason, Effect, Occurrence};
 use crate::journal::Settlement;
 
-/// How many objects of a commit are named to people.
+/// Maximum number of objects named in the report of a commit.
 const NAMED_OBJECTS: usize = 10;
 
 impl BranchState {
@@ -80,13 +80,13 @@ impl BranchState {
         }
     }
 
-    /// The job broke down and took the local store with it. What was decided is still here.
+    /// Handles a crashed job, which loses the local store. Planned writes are kept.
     pub(super) fn take_loss(&mut self, now: Now) {
         self.cycle = CycleState::Rests;
         self.trusted = false;
         self.ls_remote_wanted = true;
         let message =
-            "the Git job broke down; its local store is dropped and fetched again".to_owned();
+            "the Git job crashed; its local store is dropped and fetched again".to_owned();
         self.wait_out(
             now,
             CycleError {
@@ -109,16 +109,16 @@ impl BranchState {
 
     fn take_error(&mut self, now: Now, cycle_error: CycleError) {
         self.trusted = false;
-        // The next attempt looks again, whatever the failed one was for.
+        // The next attempt reads the refs again, whatever the failed one was for.
         self.ls_remote_wanted = true;
-        // Once a push is unanswered it stays so until somebody has looked, whatever fails in between.
-        // A slow server may still take an earlier one after a later one was sent.
+        // A push stays unanswered until the remote has been checked, whatever fails in between. A slow server may still
+        // accept an earlier push after a later one was sent.
         if let Some(sent) = &cycle_error.unanswered
             && !self.unanswered.contains(sent)
         {
             self.unanswered.push(sent.clone());
         }
-        // A store that failed is dropped and another one fetched at once; only when that one fails too it is waited.
+        // A failed store is dropped and fetched again immediately; backoff starts only if the new one fails too.
         let is_store = |cycle_error| cycle_error == PublicationErrorKind::Store;
         let before = self.retry.as_ref().map(|retry| retry.cycle_error);
         let fetch_at_once = is_store(cycle_error.kind) && !before.is_some_and(is_store);
@@ -128,7 +128,7 @@ impl BranchState {
         }
     }
 
-    /// A look found a folder as it is. People are told when it is refused for another reason than before.
+    /// Applies a folder scan. A refusal is reported if its reason has changed.
     fn take_folder(&mut self, key: &TargetKey, state: FolderState, effects: &mut Vec<Effect>) {
         let Some(target) = self.targets.get_mut(key) else {
             return;
@@ -207,7 +207,7 @@ impl BranchState {
         }
     }
 
-    /// Replaces what was known of the draft's objects: a refusal stands until the object is written.
+    /// Updates the refusals of the draft's objects. A refusal lasts until the object is written.
     fn note_refusals(
         &mut self,
         draft: &Draft,
@@ -216,7 +216,7 @@ impl BranchState {
     ) {
         let key = draft.target_key().clone();
         let Some(target) = self.targets.get_mut(&key) else {
-            // The target has left, and somebody should know what became of its last changes.
+            // The target has left, but the outcome of its last changes is still reported.
             let reported = refused.into_values();
             effects.extend(reported.map(|refusal| report_refused(&key, refusal)));
             return;
@@ -273,8 +273,7 @@ impl BranchState {
         }
     }
 
-    /// Part of a decided write, or all of it, found no place on the newer tip. Only a fresh snapshot brings it
-    /// back.
+    /// Handles a planned write that was partly or wholly refused on the newer tip. Only a fresh snapshot restores it.
     fn refuse_pending(
         &mut self,
         write: &PendingWrite,
@@ -372,7 +371,7 @@ impl BranchState {
     }
 }
 
-/// Tells people of the first refusals of one write; a folder can have hundreds of one cause.
+/// Reports only the first refusals of a write; a folder can have hundreds with the same cause.
 fn reported(target: &TargetKey, refusals: Vec<Refusal>) -> impl Iterator<Item = Effect> + use<> {
     let target = target.clone();
     refusals

@@ -1,22 +1,21 @@
-//! Whether a cycle runs, or waits for its turn at the host.
+//! Whether a cycle is running or waiting for a host permit.
 //!
-//! A cycle is asked for only when its turn has come: what it is asked to do is then as new as it can be.
+//! A cycle is requested only after the permit is granted, so that it works on the latest state.
 
 use model::{Millis, Now};
 
-/// How long a cycle waits for its turn before people are told, in milliseconds.
+/// Time after which a wait for a permit is reported, in milliseconds.
 const TIMEOUT: Millis = 10_000;
 
-/// Where the machine is with its cycles.
+/// Scheduling state of the Git cycle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CycleState {
     /// No cycle is wanted, or not yet.
     Rests,
-    /// A turn was asked for.
+    /// A permit was requested.
     Waits {
-        /// Since when.
         since: Now,
-        /// Whether that is long enough for people to hear of it.
+        /// Whether the wait is long enough to report.
         is_told: bool,
     },
     /// A cycle runs.
@@ -24,7 +23,7 @@ pub(super) enum CycleState {
 }
 
 impl CycleState {
-    /// Begins to wait for a turn.
+    /// Starts waiting for a permit.
     pub(super) fn waits(since: Now) -> Self {
         Self::Waits {
             since,
@@ -32,7 +31,7 @@ impl CycleState {
         }
     }
 
-    /// Notes that time has passed: a turn may have been waited for so long that people are told.
+    /// Marks the wait as reported once it exceeds the timeout.
     pub(super) fn pass(&mut self, now: Now) {
         if self.report_at().is_some_and(|at| at <= now.monotonic)
             && let Self::Waits { is_told, .. } = self
@@ -41,7 +40,7 @@ impl CycleState {
         }
     }
 
-    /// Returns since when a turn is waited for, once people are told.
+    /// Returns the start of the wait, once it is reported.
     pub(super) fn reported_since(self) -> Option<Now> {
         match self {
             Self::Waits {
@@ -52,7 +51,7 @@ impl CycleState {
         }
     }
 
-    /// Returns when people are to be told that a turn is waited for; `None` once they are.
+    /// Returns when the wait is due to be reported; `None` once it has been.
     pub(super) fn report_at(self) -> Option<Millis> {
         match self {
             Self::Waits {

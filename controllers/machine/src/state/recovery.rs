@@ -1,9 +1,9 @@
-//! What an earlier writer accepted and did not settle.
+//! Recovery of the writes that a previous writer accepted and did not settle.
 //!
-//! Before anything else the fate of the pushes that were on their way has to be known, for a write that landed must
-//! not be made again. Until a look has told, messages are held back in their order. Then what did not land is taken
-//! in the windows that it had, target by target, as soon as its target is on the branch: a target is configured before
-//! a watch delivers for it, so nothing newer overtakes.
+//! The pushes that were in flight are resolved first, because a write that landed must not be repeated. Until the
+//! remote has been checked, messages are held back in order. The writes that did not land are then replayed in their
+//! original windows, per target, as soon as the target is configured. A target is configured before any watch delivers
+//! for it, so newer changes cannot overtake them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -19,24 +19,24 @@ use crate::message::{Accepted, BranchMessage, TargetConfig};
 /// How long writes wait for a target that does not come back.
 const TIMEOUT: Millis = 3_600_000;
 
-/// What an earlier writer left, and what has to wait for it.
+/// Recovered writes and the messages that are held behind them.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Recovery {
-    /// Pushes whose fate is not known, or that have not landed and still may: a slow server answers nobody.
+    /// Pushes with an unknown result, or that have not landed but still may on a slow server.
     sent: Vec<Sent>,
-    /// The same, as a look asks for them.
+    /// The same pushes, in the form that a cycle request takes.
     doubtful: Vec<Unanswered>,
-    /// Whether no look has told about them yet.
+    /// Whether the remote has yet to be checked for them.
     is_unresolved: bool,
-    /// Messages that came before their fate is known, each with when it came.
+    /// Messages that arrived before the pushes were resolved, with their arrival times.
     held: VecDeque<(Now, BranchMessage)>,
-    /// Writes that are not taken yet, in order.
+    /// Writes that are not replayed yet, in order.
     waiting: Vec<RecoveredDelivery>,
-    /// Since when they wait here, in wall time.
+    /// Wall time at which they began to wait.
     since: Millis,
-    /// The monotonic moment at which they wait no longer.
+    /// Monotonic time at which they are dropped.
     until: Millis,
-    /// The states of each object that were taken from here, or that landed before.
+    /// The states of each object that were replayed or had already landed.
     seen: BTreeMap<(TargetKey, ResourceId), Vec<Version>>,
 }
 
@@ -83,28 +83,28 @@ impl Recovery {
         self.sent = sent;
     }
 
-    /// Says whether nothing may be decided yet.
+    /// Returns whether nothing may be decided yet.
     pub(super) fn is_unresolved(&self) -> bool {
         self.is_unresolved
     }
 
-    /// A push of ours was accepted: what was sent before it on another tip cannot land any more.
+    /// Our push was accepted, so earlier pushes based on another tip can no longer land.
     pub(super) fn nothing_lands_any_more(&mut self) {
         self.doubt(Vec::new());
     }
 
-    /// Says which of the pushes a write is in. Writes that differ must not share a commit.
+    /// Returns the pushes that contain a write. Writes for which these differ must not share a commit.
     fn pushes_of(&self, number: DeliveryNumber) -> Vec<bool> {
         let sent = self.sent.iter();
         sent.map(|sent| sent.numbers.contains(number)).collect()
     }
 
-    /// Returns the pushes whose fate has to be found out.
+    /// Returns the pushes that must be resolved.
     pub(super) fn doubtful(&self) -> &[Unanswered] {
         &self.doubtful
     }
 
-    /// Keeps a message until the fate of every push is known. What helps to find it out goes through.
+    /// Holds a message back until all pushes are resolved. Messages that help to resolve them pass through.
     pub(super) fn hold_back(
         &mut self,
         arrived: Now,
@@ -150,8 +150,8 @@ impl Recovery {
         payload.map(|message| message.size() + item_charge).sum()
     }
 
-    /// Returns what is not taken yet: one entry for each target that an earlier writer had accepted changes for, and
-    /// one for each message that is held back.
+    /// Returns one entry for each target with recovered changes that are not replayed yet, and one for each held
+    /// message.
     pub(super) fn pending(&self) -> impl Iterator<Item = PendingView> + '_ {
         let mut left: BTreeMap<&TargetKey, usize> = BTreeMap::new();
         for write in &self.waiting {
@@ -176,8 +176,8 @@ impl Recovery {
         (!self.waiting.is_empty() && !self.is_unresolved).then_some(self.until)
     }
 
-    /// Says whether exactly this state of the object was taken from here. A watch may hand over once more what was
-    /// accepted just before the process ended.
+    /// Returns whether exactly this state of the object was recovered. A watch may redeliver a change that was accepted
+    /// just before the process ended.
     pub(super) fn has_seen(&self, delivery: &Delivery) -> bool {
         if self.seen.is_empty() {
             return false;
@@ -187,7 +187,7 @@ impl Recovery {
         seen.is_some_and(|seen| seen.contains(&Version::of(&delivery.change)))
     }
 
-    /// A complete set follows what was seen of its collection.
+    /// Forgets the recovered states of a collection, which its snapshot supersedes.
     pub(super) fn forget_seen(&mut self, snapshot: &Snapshot) {
         self.seen
             .retain(|(target, id), _| *target != snapshot.target || !snapshot.collection.holds(id));
@@ -201,7 +201,7 @@ impl Recovery {
 }
 
 impl BranchState {
-    /// A look has told which pushes are on the branch. What was held back follows.
+    /// Applies the result of checking which pushes landed, then handles the held messages.
     pub(super) fn resolve_doubts(&mut self, now: Now, landed: &BTreeSet<CommitId>) {
         if self.recovery.doubtful.is_empty() {
             return;
@@ -237,8 +237,7 @@ impl BranchState {
         }
     }
 
-    /// What landed late may have been taken again meanwhile. Each draft and each write is in a push as a whole or not
-    /// at all.
+    /// Drops writes that landed late and were replayed meanwhile. A draft or write is in a push wholly or not at all.
     fn drop_landed(&mut self, published: &Numbers) {
         let has_landed = |numbers: &Numbers| {
             let first = numbers.iter().next();
@@ -267,7 +266,7 @@ impl BranchState {
         self.settle(settled, Settlement::Published);
     }
 
-    /// Takes what an earlier writer accepted for a target that is on the branch now.
+    /// Replays the recovered writes of a target that is now configured.
     pub(super) fn take_recovered(&mut self, now: Now, target: &TargetKey) {
         let Some(config) = self.targets.config(target) else {
             return;
@@ -316,7 +315,7 @@ impl BranchState {
         self.close_window(now);
     }
 
-    /// Gives up what waits for targets that did not come back.
+    /// Drops the recovered writes of targets that did not come back in time.
     pub(super) fn stop_waiting_if_due(&mut self, now: Now) {
         let due = self
             .recovery

@@ -1,4 +1,4 @@
-//! When to try again after a failure.
+//! Retry backoff after a failure.
 
 use board::PublicationErrorKind;
 use model::{Millis, Now};
@@ -7,18 +7,17 @@ use serde::{Deserialize, Serialize};
 use super::{BranchState, Settings};
 use crate::cycle::CycleError;
 
-/// The failure that is being waited out. It does not wait for another change, and a change does not hurry it.
+/// The current failure and its backoff. The retry needs no new change, and a new change does not hasten it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetryClock {
-    /// When the trouble began.
+    /// Time of the first failure.
     pub since: Now,
-    /// What kind of trouble.
     pub cycle_error: PublicationErrorKind,
-    /// What happened, safe to show.
+    /// Error message, safe to show to users.
     pub message: String,
     /// How many attempts failed.
     pub attempts: u32,
-    /// When the next one is made.
+    /// Time of the next attempt.
     pub retry_at: Now,
 }
 
@@ -27,7 +26,7 @@ impl BranchState {
         let before = self.retry.take();
         let attempts = before.as_ref().map_or(0, |retry| retry.attempts) + 1;
         let wait = match self.stopping.as_mut().filter(|stopping| !stopping.insist) {
-            // A process that stops is in as much of a hurry as who lost a race.
+            // Shutdown uses the same short delays as a lost race.
             Some(stopping) => {
                 stopping.failures += 1;
                 wait_after(
@@ -49,10 +48,10 @@ impl BranchState {
     }
 }
 
-/// So many times shorter are the waits after lost races: the host is well, and whoever is faster wins.
+/// Divisor for the delay after a lost race: the host is healthy, and the faster pusher wins.
 const CONTENTION_SPEEDUP: Millis = 20;
 
-/// Doubles from the first wait to the longest, a tenth shorter or longer so that branches spread out.
+/// Returns an exponential backoff between the first and the longest delay, with 10% jitter.
 fn wait_after(cycle_error: PublicationErrorKind, attempts: u32, settings: &Settings) -> Millis {
     let (first, longest) = match cycle_error {
         PublicationErrorKind::Contended | PublicationErrorKind::NotLeader => (

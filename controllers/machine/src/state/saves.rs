@@ -24,12 +24,12 @@ const UNKNOWN_FATE: &str = "the branch writer stopped before it confirmed the pu
                             check the Git log, and create a new request if the commit is missing";
 const TARGET_GONE: &str =
     "the GitTarget is no longer mirrored; fix what its conditions report and create a new request";
-const BRANCH_GIVEN_UP: &str = "the GitBranch gave up its branch before the save was pushed";
+const BRANCH_GIVEN_UP: &str = "the GitBranch released its branch before the save was pushed";
 
 /// The saves of a branch.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Saves {
-    /// Left by an earlier writer and waiting for their targets, in order.
+    /// Left by a previous writer and waiting for their targets, in order.
     recovered: Vec<AcceptedSave>,
     recovered_until: Millis,
     waiting: Vec<Waiting>,
@@ -264,7 +264,7 @@ impl BranchState {
         }
     }
 
-    /// Says why "nothing to commit" would hide that the target's edits do not reach Git.
+    /// Returns why the target's edits do not reach Git, which a "nothing to commit" result would hide.
     fn why_unwritable(&self, key: &TargetKey) -> Option<String> {
         let Some(target) = self.targets.get(key) else {
             return Some(TARGET_GONE.to_owned());
@@ -305,7 +305,7 @@ impl BranchState {
         }
     }
 
-    /// Finishes the saves of an earlier writer's push that has turned out to be on the remote.
+    /// Finishes the saves of a previous writer's push that has turned out to be on the remote.
     pub(super) fn saves_landed(&mut self, now: Now, sent: &Sent) {
         for landed in &sent.saves {
             // A write without changes has no numbers by which recovery would drop it.
@@ -357,8 +357,8 @@ impl BranchState {
         }
     }
 
-    /// Fails what is left when the branch is given up. When only the process stops, the journal keeps the saves for
-    /// the next one.
+    /// Fails the remaining saves when the branch is released. On a mere shutdown, the journal keeps them for the next
+    /// process.
     pub(super) fn give_up_saves(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let cause = match &self.retry {
             Some(retry) => format!("{BRANCH_GIVEN_UP}: {}", retry.message),

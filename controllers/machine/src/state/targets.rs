@@ -1,4 +1,4 @@
-//! What the machine knows of each target on the branch.
+//! Per-target state of a branch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,20 +9,19 @@ use model::{Collection, CommitId, Layout, Millis, Now, Refusal, ResourceId, Targ
 use crate::cycle::FolderScan;
 use crate::message::TargetConfig;
 
-/// What the machine knows of one target.
+/// State of one target.
 #[derive(Debug, Clone)]
 pub struct TargetState {
-    /// Its settings.
     pub config: Arc<TargetConfig>,
     /// Whether its folder can be written.
     pub folder: FolderState,
-    /// Which kustomization governs its folder, once a look found out.
+    /// The kustomization that governs its folder; `None` before the first scan.
     pub layout: Option<LayoutView>,
     /// Its encrypted files with outdated recipients, as of the last scan.
     pub stale_recipients: Option<board::StaleRecipients>,
-    /// Objects that could not be written and still cannot.
+    /// Current refusals of individual objects.
     pub refused: BTreeMap<ResourceId, (Refusal, Option<Collection>)>,
-    /// How far the first snapshot of each collection has come.
+    /// Progress of each collection's first snapshot.
     pub collections: BTreeMap<Collection, CollectionProgress>,
     /// Objects that are gone and whose documents the prune mode kept, by collection.
     pub retained: BTreeMap<Collection, BTreeSet<ResourceId>>,
@@ -45,7 +44,7 @@ pub struct Targets {
 }
 
 impl Targets {
-    /// Takes the settings of a target and says whether its folder has to be looked at.
+    /// Stores a target's settings and returns whether its folder must be scanned.
     pub(super) fn configure(&mut self, config: TargetConfig) -> bool {
         let key = config.key.clone();
         let config = Arc::new(config);
@@ -97,7 +96,7 @@ impl Targets {
         self.states.get(key)
     }
 
-    /// Says whether a target that is not suspended has a refused folder or refused objects.
+    /// Returns whether a target that is not suspended has a refused folder or refused objects.
     pub(super) fn has_refusals(&self) -> bool {
         self.states.values().any(|state| {
             let is_refused = matches!(state.folder, FolderState::Refused(_));
@@ -112,7 +111,7 @@ impl Targets {
         }
     }
 
-    /// Says whether the first snapshot of a collection is committed and not pushed yet.
+    /// Returns whether the first snapshot of a collection is committed and not pushed yet.
     pub(super) fn awaits_first_snapshot_push(&self) -> bool {
         let mut all = self
             .states
@@ -125,8 +124,8 @@ impl Targets {
         self.states.get_mut(key)
     }
 
-    /// Forgets what is known of a collection that no longer feeds the target: a refusal of an object that nobody
-    /// watches would stand for ever, and a collection that comes back starts with a snapshot.
+    /// Discards the state of a collection that no longer feeds the target. Refusals of unwatched objects would never
+    /// clear, and a collection that returns starts with a snapshot.
     pub(super) fn forget_collection(&mut self, key: &TargetKey, collection: &Collection) {
         let Some(state) = self.states.get_mut(key) else {
             return;
@@ -137,7 +136,7 @@ impl Targets {
         state.refused.retain(|id, _| !collection.holds(id));
     }
 
-    /// A snapshot of the collection has arrived: what was dropped of it before comes with it.
+    /// Records a new snapshot of the collection, which restores its dropped changes.
     pub(super) fn note_queued(&mut self, key: &TargetKey, collection: &Collection) {
         if let Some(state) = self.states.get_mut(key) {
             state.lost.remove(collection);
@@ -162,7 +161,7 @@ impl Targets {
         }
     }
 
-    /// Somebody else changed the branch: what was refused before may be writable now.
+    /// After an external change to the branch, refused objects may be writable.
     pub(super) fn reconsider_refusals(&mut self) {
         self.states
             .values_mut()
@@ -197,8 +196,8 @@ impl TargetState {
         self.lost.extend(reconsidered);
     }
 
-    /// Notes a scan and says whether its verdict counts. A scan cannot see what only a write runs into, so it does not
-    /// clear such a refusal until the branch has moved.
+    /// Records a scan and returns whether its result applies. A scan cannot detect refusals that only a write triggers,
+    /// so it does not clear those until the branch has moved.
     pub(super) fn note_scan(&mut self, scan: &FolderScan) -> bool {
         if self.scanned_at != scan.commit || scan.state != FolderState::Accepted {
             self.refused_by_write = false;
@@ -207,8 +206,7 @@ impl TargetState {
         !self.refused_by_write
     }
 
-    /// Takes which kustomization a look at a commit found. Commit and time are those of the change and not of the
-    /// look (RF-5).
+    /// Records the layout that a scan found. The commit and time are those of the last change, not of the last scan.
     pub(super) fn note_layout(
         &mut self,
         now: Now,
@@ -231,7 +229,7 @@ impl TargetState {
         }
     }
 
-    /// Moves a collection forward; a later snapshot never takes back that the first one was published.
+    /// Advances a collection's progress. A later snapshot never resets a published first snapshot.
     pub(super) fn advance(&mut self, collection: &Collection, to: CollectionProgress) {
         let progress = self
             .collections
@@ -252,7 +250,7 @@ impl TargetState {
         }
     }
 
-    /// Returns what the prune mode kept, once a snapshot was decided. A suspended target counts nothing.
+    /// Returns the documents retained by the prune mode, once a snapshot was planned. A suspended target counts none.
     pub fn retention(&self) -> Option<Retention> {
         if self.retained.is_empty() || self.config.suspended {
             return None;

@@ -64,7 +64,7 @@ impl OpenWindow {
         }
     }
 
-    /// Says whether the window collects for the target.
+    /// Returns whether the window collects for the target.
     pub fn is_for(&self, target: &TargetKey) -> bool {
         self.target.key == *target
     }
@@ -105,8 +105,7 @@ impl OpenWindow {
     }
 }
 
-/// Names what two changes of one object amount to: created and then changed is created, removed and then
-/// created is changed.
+/// Combines two operations on one object: create then update is a create, delete then create is an update.
 fn settle_operation(before: Operation, after: &mut Change) {
     if let Change::Upsert { operation, .. } = after {
         *operation = match before {
@@ -178,7 +177,7 @@ impl BranchState {
         }
     }
 
-    /// Turns the window into a draft. Its commit carries the moment of closing, whenever it is made.
+    /// Turns the window into a draft. The commit's timestamp is the closing time, whenever the commit is built.
     pub(super) fn close_window(&mut self, now: Now) {
         let Some(window) = self.window.take() else {
             return;

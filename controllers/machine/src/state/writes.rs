@@ -1,4 +1,4 @@
-//! Writes on their way: first drafts, then decided and waiting for the remote.
+//! Unpublished writes: drafts, and planned writes that wait to be pushed.
 
 use std::sync::Arc;
 
@@ -21,20 +21,18 @@ impl WriteId {
     pub(super) const FIRST: Self = Self(1);
 }
 
-/// What is to be written, before anything judged it against the branch.
+/// A closed window or snapshot that has not been planned yet.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Draft {
-    /// Its number.
     pub id: WriteId,
     /// The target as it was configured when the draft was closed.
     pub target: Arc<TargetConfig>,
     /// When it was closed. The commit carries this time, so making it again gives the same commit.
     pub closed_at: Now,
-    /// What it holds.
     pub kind: DraftKind,
     /// The accepted changes that went into it; none for a snapshot.
     pub numbers: Numbers,
-    /// What it costs of the buffer.
+    /// Bytes charged against the buffer.
     pub bytes: usize,
 }
 
@@ -43,16 +41,15 @@ pub struct Draft {
 pub enum DraftKind {
     /// A closed commit window.
     Window {
-        /// Whose changes.
         author: Author,
         /// The last change of each object, in the order in which they were first seen.
         entries: Vec<Delivery>,
     },
-    /// The complete set of a collection.
+    /// A snapshot of a collection.
     Resync(Snapshot),
 }
 
-/// What a write came from.
+/// The origin of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WriteSource {
     /// A commit window.
@@ -70,45 +67,41 @@ pub struct PendingWrite {
     pub target: Arc<TargetConfig>,
     /// When the draft was closed; also the time of the commit.
     pub closed_at: Now,
-    /// Who the commit is by.
     pub author: Author,
     /// The commit message.
     pub message: String,
-    /// Whether the message is the built-in one because the target's template failed on this commit.
+    /// Whether the default message was used because the target's template failed on this commit.
     #[serde(default)]
     pub message_fell_back: bool,
-    /// What may be done again on a newer tip, and nothing else.
+    /// The only actions that may be reapplied to a newer tip.
     pub actions: DecidedActions,
     /// The objects whose documents it changed.
     pub objects: Vec<ResourceId>,
-    /// What it came from.
     pub source: WriteSource,
-    /// The collections that it brings changes of.
+    /// The collections whose changes it contains.
     pub collections: Vec<Collection>,
-    /// The types of its objects, so that their documents are found whatever discovery says at the time.
+    /// The types of its objects, so that their documents are found regardless of current discovery.
     pub types: Vec<Arc<ServedType>>,
-    /// The commit that it was last made into.
+    /// The commit most recently built for it.
     pub commit: CommitId,
     /// Commits of others whose changes it replaces.
     #[serde(default)]
     pub overwritten: Vec<OverwrittenCommit>,
     /// The accepted changes that went into it; none for a snapshot.
     pub numbers: Numbers,
-    /// What it costs of the buffer.
+    /// Bytes charged against the buffer.
     pub bytes: usize,
 }
 
-/// Somebody else's commit that changed an object in Git, was not seen applied, and is replaced by the live object.
+/// An external commit whose change to an object was never seen applied and is overwritten by the live object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverwrittenCommit {
-    /// The commit.
     pub commit: CommitId,
     /// A file in which one of its changes is replaced.
     pub path: model::RepoPath,
 }
 
 impl Draft {
-    /// Returns the target.
     pub fn target_key(&self) -> &TargetKey {
         &self.target.key
     }
@@ -121,12 +114,12 @@ impl Draft {
         }
     }
 
-    /// Says whether it holds no object. A snapshot of an empty collection does not.
+    /// Returns whether it holds no object. A snapshot of an empty collection does not.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Returns who the commit is by: the operator for a snapshot.
+    /// Returns the commit author, which is the operator for a snapshot.
     pub fn author(&self) -> Author {
         match &self.kind {
             DraftKind::Window { author, .. } => author.clone(),
@@ -134,7 +127,6 @@ impl Draft {
         }
     }
 
-    /// Returns what it comes from.
     pub fn source(&self) -> WriteSource {
         match self.kind {
             DraftKind::Window { .. } => WriteSource::Live,
@@ -176,7 +168,7 @@ impl Draft {
 }
 
 impl BranchState {
-    /// A snapshot closes the open window, so that what came before it is decided before it.
+    /// Queues a snapshot. It closes the open window, so that earlier changes are planned first.
     pub(super) fn take_snapshot(&mut self, now: Now, snapshot: Snapshot) {
         self.close_window(now);
         self.recovery.forget_seen(&snapshot);
@@ -204,7 +196,7 @@ impl BranchState {
         }));
     }
 
-    /// Says that accepted changes need nothing more.
+    /// Marks accepted changes as settled.
     pub(super) fn settle(&mut self, numbers: Numbers, how: Settlement) {
         if numbers.is_empty() {
             return;
@@ -218,7 +210,7 @@ impl BranchState {
         }
     }
 
-    /// Lets accepted changes of a target go without judging them.
+    /// Drops accepted changes of a target without planning them.
     pub(super) fn let_go(&mut self, target: &TargetKey, numbers: Numbers, why: DropReason) {
         let count = u64::try_from(numbers.iter().count()).unwrap_or(u64::MAX);
         if count == 0 {

@@ -61,7 +61,7 @@ impl Fields {
         }
     }
 
-    /// Says whether both versions have the same value for a field, or both lack it.
+    /// Returns whether both versions have the same value for a field, or both lack it.
     pub(super) fn agree(&self, other: &Self, field: &Field) -> bool {
         self.0.get(field) == other.0.get(field)
     }

@@ -1,9 +1,9 @@
-//! Finds the commits of others that a write undoes.
+//! Detection of external commits that a write overwrites.
 //!
-//! The live object wins over Git. When somebody changes its document and the change is not applied, the next write of
-//! the object replaces that change. Each fetch therefore records which files others changed, and each plan records
-//! which objects Git agrees with again. Files are compared only where a write touches a file that changed in between.
-//! This only feeds an Event: what cannot be read is skipped and never fails a cycle.
+//! The live object wins over Git. If a document is changed in Git and the change is not applied, the next write of the
+//! object replaces that change. Each fetch therefore records which files others changed, and each plan records which
+//! objects are in sync with Git again. Files are compared only where a write touches a file that changed in between.
+//! This only feeds an Event: unreadable content is skipped and never fails a cycle.
 
 mod fields;
 
@@ -28,7 +28,7 @@ const SEARCHED_COMMITS: usize = 100;
 /// How many overwritten commits are reported for one write.
 const REPORTED_COMMITS: usize = 5;
 
-/// What others changed on the branch since this process started.
+/// External changes to the branch since this process started.
 #[derive(Default)]
 pub(super) struct ForeignChanges {
     /// Counts the fetches that moved the branch.

@@ -379,7 +379,7 @@ fn a_disk_that_does_not_answer_is_told_and_holds_nothing_up() {
             let edit = Edit::new("alice", "x", number);
             writer.handle.offer(edit.delivery()).await.unwrap();
         }
-        wait_for(&writer, |state| matches!(state, JournalState::Failing { message, .. } if message.contains("has not answered"))).await;
+        wait_for(&writer, |state| matches!(state, JournalState::Failing { message, .. } if message.contains("has not responded"))).await;
         wait_for_edits(&server, &[1, 2]).await;
 
         // The disk answers after all, and is written again.
