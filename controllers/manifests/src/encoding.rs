@@ -1,4 +1,4 @@
-//! File encodings that `kubectl` accepts and the YAML reader does not: UTF-16, and the corners of JSON.
+//! File encodings that `kubectl` accepts and the YAML parser does not: UTF-16 and JSON-only syntax.
 
 use std::borrow::Cow;
 
@@ -37,7 +37,7 @@ impl Utf16 {
         char::decode_utf16(units).collect::<Result<_, _>>().ok()
     }
 
-    /// Encodes a text, with one byte order mark.
+    /// Encodes a string, with one byte order mark.
     pub(crate) fn encode(self, text: &str) -> Vec<u8> {
         let text = text.strip_prefix(UTF8_MARK).unwrap_or(text);
         let units = UTF8_MARK.encode_utf16().chain(text.encode_utf16());
@@ -65,7 +65,7 @@ pub(crate) fn as_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     }
 }
 
-/// Whether a file name is that of JSON.
+/// Whether a file name has a JSON extension.
 pub(crate) fn is_json_name(name: &str) -> bool {
     name.ends_with(".json")
 }
@@ -86,7 +86,7 @@ pub(crate) fn file_text(path: &RepoPath, before: &str, after: String) -> Option<
     Some(without_separators(&after)).filter(|after| is_json(after))
 }
 
-/// Whether a text is one JSON value or several in a row.
+/// Whether a string is one JSON value or several in a row.
 pub(crate) fn is_json(text: &str) -> bool {
     json_values(text).is_some()
 }

@@ -1,14 +1,13 @@
-//! Folders of manifests: read them, judge them, and plan which bytes change when objects change.
+//! Reads and validates folders of manifests, and plans the file changes that mirror changed objects.
 //!
-//! Everything here is a pure function over values: no file system, no Git, no cluster, no clock. A plan takes
-//! the files of one commit, what is wanted and how a target wants it, and answers with new bytes or a refusal;
-//! the caller commits. It does not watch or commit, and encrypts through `sops` only.
+//! The crate is pure: no file system, Git, cluster or clock. A plan takes the files of one commit, the desired changes
+//! and the target's policy, and returns new file contents or refusals; the caller commits. All encryption goes through
+//! `sops`.
 //!
-//! The pipeline, in reading order: [`yaml`] reads and edits text without disturbing it; [`folder`] gives every
-//! file a role and every document an identity, and accepts or refuses the whole, without what [`ignore`] rules hide;
-//! [`kustomize`] renders builds;
-//! [`placement`] says where a new document goes; `fidelity` finds what an applier fills in; [`plan`](mod@plan) joins
-//! wishes with documents and makes the edits; [`preview`] shows them.
+//! Reading order: [`yaml`] parses and edits YAML in place; [`folder`] indexes and validates a folder, except for what
+//! [`ignore`] rules exclude; [`kustomize`] renders builds; [`placement`] chooses paths for new documents; `fidelity`
+//! detects substitution tokens; [`plan`](mod@plan) matches intents with documents and computes the edits; [`preview`]
+//! prints them as diffs.
 
 pub mod encoding;
 mod fidelity;

@@ -16,7 +16,7 @@ use crate::plan::{FileContent, FileEdit, Policy};
 /// How many unchanged lines are shown around a change, at most.
 const CONTEXT: usize = 3;
 
-/// What a plan was made on.
+/// The inputs of the plan whose edits are diffed.
 #[derive(Clone, Copy)]
 pub struct DiffBase<'a> {
     /// The files of the commit.
@@ -38,11 +38,11 @@ struct Line<'a> {
 impl DiffBase<'_> {
     /// Returns the unified diff of one edit that is made for an object, or for the folder.
     ///
-    /// Of a sensitive object only added lines of plain files are shown, such as its entry in a
-    /// kustomization: a removed line may be the literal of a generator.
+    /// Of a sensitive object only added lines of plain files are shown, such as its entry in a kustomization: a removed
+    /// line may be the literal of a generator.
     ///
     /// # Errors
-    /// Returns the content that could not be read.
+    /// Fails if file content cannot be read.
     pub fn diff(&self, object: Option<&ResourceId>, edit: &FileEdit) -> Result<String, ReadError> {
         let before = match self.tree.files.get(&edit.path) {
             Some(FileEntry::Regular { content, .. }) => Some(self.tree.contents.read(content)?),
@@ -124,8 +124,8 @@ fn compare<'a>(old: &[&'a str], new: &[&'a str]) -> Vec<Line<'a>> {
     tags.map(line).collect()
 }
 
-/// Returns the indexes of the lines that belong to one document alone. `start` and `name` are its lines,
-/// counted from 1; `others` are the indexes at which the other documents of the file start.
+/// Returns the indexes of the lines that belong to one document alone. `start` and `name` are its lines (1-based);
+/// `others` are the indexes at which the other documents of the file start.
 fn own_lines(lines: &[&str], start: usize, name: usize, others: &[usize]) -> Range<usize> {
     let around = document_around(lines, name);
     if !others.iter().any(|other| around.contains(other)) {
@@ -142,7 +142,7 @@ fn own_lines(lines: &[&str], start: usize, name: usize, others: &[usize]) -> Ran
     start..end.map_or(around.end, |end| end.min(around.end))
 }
 
-/// Says whether a diff would show a line of another object as removed.
+/// Whether a diff would show a line of another object as removed.
 fn removes_foreign_line(lines: &[Line<'_>], own: &[&str], has_other_documents: bool) -> bool {
     let own: HashSet<&str> = own.iter().copied().collect();
     let with_tag = |tag| lines.iter().filter(move |line| line.tag == tag);

@@ -1,4 +1,4 @@
-//! The difference that an outcome makes, for people to read.
+//! Human-readable diffs of a plan's edits.
 
 use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use similar::TextDiff;
@@ -8,16 +8,15 @@ use crate::plan::{FileContent, FileEdit};
 /// Returns the unified diff of the edits against the tree they were planned on, in the form that Git prints.
 ///
 /// # Errors
-/// Returns the content that could not be read.
+/// Fails if file content cannot be read.
 pub fn diff(tree: FileTree<'_>, edits: &[FileEdit]) -> Result<String, ReadError> {
     edits.iter().map(|edit| diff_file(tree, edit)).collect()
 }
 
-/// Returns the unified diff of one file. What is encrypted, or should be, is not shown, only that it
-/// changes.
+/// Returns the unified diff of one file. What is encrypted, or should be, is not shown, only that it changes.
 ///
 /// # Errors
-/// Returns the content that could not be read.
+/// Fails if file content cannot be read.
 pub fn diff_file(tree: FileTree<'_>, edit: &FileEdit) -> Result<String, ReadError> {
     let content = match tree.files.get(&edit.path) {
         Some(FileEntry::Regular { content, .. }) => Some(tree.contents.read(content)?),

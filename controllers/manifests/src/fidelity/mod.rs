@@ -1,7 +1,7 @@
-//! Whether what Git says and what runs are the same thing.
+//! Detects values that the applier substitutes.
 //!
-//! A `${…}` in Git that the live object does not hold literally is filled in by whoever applies the folder. Such a
-//! place is never overwritten: mirroring it would put one cluster's value over everybody's template (RT-1).
+//! If Git has a `${…}` that the live object does not contain literally, the applier substitutes it. Such a field is
+//! never overwritten, because that would replace a shared template with one cluster's value.
 
 mod tokens;
 

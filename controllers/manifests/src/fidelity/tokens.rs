@@ -1,4 +1,4 @@
-//! Substitution tokens in a document, against the live object.
+//! Compares the substitution tokens of a document with the live object.
 
 use std::collections::BTreeMap;
 
@@ -6,16 +6,16 @@ use serde_json::Value;
 
 use crate::yaml::{self, FieldPath, Way};
 
-/// One token whose place holds something else in the live object, or nothing.
+/// A token whose field is different or missing in the live object.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Divergence<'a> {
     /// The field of the document.
     pub(crate) field: FieldPath,
-    /// What the document says there.
+    /// The value in the document.
     pub(crate) held: &'a Value,
-    /// What the live object holds there.
+    /// The value in the live object.
     pub(crate) live: Option<&'a Value>,
-    /// The highest field on the way that the live object lacks, where it holds nothing there.
+    /// The outermost ancestor field that the live object lacks, if it has no value.
     pub(crate) missing: Option<FieldPath>,
 }
 
@@ -80,7 +80,7 @@ fn compare<'a>(
     }
 }
 
-/// Says whether a token occurs less often in the live text than in the one that the document holds.
+/// Whether a token occurs less often in the live text than in the one that the document holds.
 fn loses_token(held: &str, live: &str) -> bool {
     let held = tokens(held);
     if held.is_empty() {
@@ -91,8 +91,8 @@ fn loses_token(held: &str, live: &str) -> bool {
         .any(|(token, count)| live.get(token).is_none_or(|left| left < count))
 }
 
-/// Counts each `${…}` without braces in between. `$(…)` is none: Kubernetes expands that itself. Dollar signs before
-/// a token are part of it, because an applier makes `${X}` of `$${X}`.
+/// Counts each `${…}` without nested braces. `$(…)` is not a token: Kubernetes expands it itself. Leading dollar signs
+/// are part of a token, because an applier turns `$${X}` into `${X}`.
 fn tokens(text: &str) -> BTreeMap<&str, usize> {
     let mut counts = BTreeMap::new();
     for (at, _) in text.match_indices("${") {

@@ -1,4 +1,4 @@
-//! A folder that may be written, as a plan asks it.
+//! The planner's queries on an accepted folder.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::kustomize::{Graph, Render, Rendered, file_in};
 use crate::plan::FolderFacts;
 
 impl<'a> AcceptedFolder<'a> {
-    /// Says whether a file holds a sensitive object or an encrypted document.
+    /// Whether a file holds a sensitive object or an encrypted document.
     pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
         self.0.holds_secret(path)
     }
@@ -68,7 +68,7 @@ impl<'a> AcceptedFolder<'a> {
             })
     }
 
-    /// Returns two documents of an object that no build makes and that several unlisted files have.
+    /// Returns two documents of an object that is defined in several unlisted files and rendered by no build.
     pub(crate) fn duplicate(&self, id: &ResourceId) -> Option<(&'a Document, &'a Document)> {
         if self.0.disputed.is_empty() || !self.made(id).is_empty() {
             return None;
@@ -119,7 +119,7 @@ impl<'a> AcceptedFolder<'a> {
         generators.any(|it| it.files.contains(path) || it.envs.contains(path))
     }
 
-    /// Returns where builds make an object.
+    /// Returns the builds that render an object.
     pub(crate) fn made(&self, id: &ResourceId) -> &'a [Made] {
         self.0.builds.made(id)
     }
@@ -129,7 +129,7 @@ impl<'a> AcceptedFolder<'a> {
         self.0.builds.all()
     }
 
-    /// Returns which kustomization reads what.
+    /// Returns the dependency graph of the kustomizations.
     pub(crate) fn graph(&self) -> &'a Graph {
         self.0.builds.graph()
     }
@@ -146,7 +146,7 @@ impl<'a> AcceptedFolder<'a> {
         Some((render, render.objects.get(made.at)?))
     }
 
-    /// Returns which object something that a build makes is, where that is known.
+    /// Returns the identity of a rendered object, if it is known.
     pub(crate) fn identify(&self, object: &Rendered) -> Option<ResourceId> {
         match join(object, &self.0.joining) {
             Join::Object(id) => Some(id),
@@ -163,7 +163,7 @@ impl<'a> AcceptedFolder<'a> {
         files.map(|(path, _)| path)
     }
 
-    /// Returns the documents of a file, or `None` where the file is no YAML of the folder.
+    /// Returns the documents of a file, or `None` if it is not one of the folder's manifests.
     pub fn documents_of(&self, path: &RepoPath) -> Option<&'a [Document]> {
         let file = self.0.scanned.get(path)?;
         let is_managed = file.managed && file.part != Part::Input;
@@ -184,7 +184,7 @@ impl<'a> AcceptedFolder<'a> {
         &self.0.files
     }
 
-    /// Returns what hides a path of this folder.
+    /// Returns the ignore pattern that matches a path, if any.
     pub(crate) fn shadow(&self, path: &RepoPath) -> Option<Shadow> {
         let below = self.0.path.strip(path)?;
         let hidden = self.0.rules.hidden_by(below, false)?;
@@ -199,12 +199,12 @@ impl<'a> AcceptedFolder<'a> {
         })
     }
 
-    /// Says whether the folder holds no file at all, or does not exist.
+    /// Whether the folder holds no file at all, or does not exist.
     pub fn is_empty(&self) -> bool {
         self.0.scanned.is_empty()
     }
 
-    /// Returns what the folder holds.
+    /// Returns the folder's document and file counts.
     pub fn facts(&self) -> &FolderFacts {
         &self.0.facts
     }

@@ -1,4 +1,4 @@
-//! What the kustomizations of a folder make of its files, kept as long as what they read stays the same.
+//! The rendered kustomizations of a folder, cached until their inputs change.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -25,16 +25,16 @@ pub(crate) struct Builds {
     unresolved: HashMap<String, Vec<Made>>,
 }
 
-/// What one kustomization builds to.
+/// The output of one kustomization.
 #[derive(Debug, Clone)]
 pub(crate) struct Build {
     /// The result.
     pub(crate) render: Arc<Render>,
-    /// Which object each of its objects is, in their order.
+    /// The identity of each rendered object, in order.
     joins: Vec<Join>,
 }
 
-/// An object that a build makes.
+/// A reference to a rendered object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Made {
     /// The kustomization that is built.
@@ -44,13 +44,13 @@ pub(crate) struct Made {
 }
 
 impl Builds {
-    /// Says whether nothing is built.
+    /// Whether nothing is built.
     pub(crate) fn is_empty(&self) -> bool {
         self.graph.folders().next().is_none()
     }
 
-    /// Brings the builds to what a tree holds; `starts` are the folders with a kustomization. Only what reads
-    /// something else than before is built again. Answers whether anything was.
+    /// Updates the builds to a tree; `starts` are the directories with a kustomization. Only builds whose inputs
+    /// changed are rendered again. Returns whether any was.
     pub(crate) fn update(
         &mut self,
         tree: FileTree<'_>,
@@ -113,7 +113,7 @@ impl Builds {
         Ok(changed)
     }
 
-    /// Joins every object anew.
+    /// Resolves the identity of every rendered object again.
     pub(crate) fn join_all(&mut self, joining: &Joining) {
         for build in self.builds.values_mut() {
             build.joins = joins(&build.render, joining);
@@ -144,7 +144,7 @@ impl Builds {
         }
     }
 
-    /// Returns what a file is to the builds.
+    /// Returns how the builds use a file.
     pub(crate) fn part(&self, path: &RepoPath) -> Part {
         self.parts.get(path).copied().unwrap_or_default()
     }
@@ -154,12 +154,12 @@ impl Builds {
         &self.parts
     }
 
-    /// Returns what forbids to build.
+    /// Returns the issues that prevent building.
     pub(crate) fn issues(&self) -> &[Refusal] {
         &self.issues
     }
 
-    /// Says whether one of the issues is about a file.
+    /// Whether one of the issues is about a file.
     pub(crate) fn blames(&self, path: &RepoPath) -> bool {
         let mut places = self.issues.iter().filter_map(|issue| issue.at.as_ref());
         places.any(|at| at.path == *path)
@@ -170,7 +170,7 @@ impl Builds {
         &self.closed
     }
 
-    /// Returns who reads what.
+    /// Returns the dependency graph of the kustomizations.
     pub(crate) fn graph(&self) -> &Graph {
         &self.graph
     }
@@ -180,7 +180,7 @@ impl Builds {
         &self.builds
     }
 
-    /// Returns where an object is made, each build at most once.
+    /// Returns the builds that render an object, each at most once.
     pub(crate) fn made(&self, id: &ResourceId) -> &[Made] {
         self.made.get(id).map_or(&[], Vec::as_slice)
     }
@@ -190,12 +190,12 @@ impl Builds {
         self.unresolved.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns every object that is made, in no particular order.
+    /// Returns every rendered object, in no particular order.
     pub(crate) fn objects(&self) -> impl Iterator<Item = (&ResourceId, &[Made])> {
         self.made.iter().map(|(id, made)| (id, made.as_slice()))
     }
 
-    /// Returns which object each document of the builds is. One that builds make several objects of is the first.
+    /// Returns the object of each built document; the first, if a document is rendered to several.
     pub(crate) fn joins(&self) -> HashMap<(&RepoPath, Position), &Join> {
         let mut joins = HashMap::new();
         for build in self.builds.values() {
@@ -208,12 +208,12 @@ impl Builds {
         joins
     }
 
-    /// Lends out what was read of files, for the next builds.
+    /// Takes the cache of parsed files, for use in further builds.
     pub(crate) fn take_cache(&mut self) -> Cache {
         std::mem::take(&mut self.cache)
     }
 
-    /// Takes back what was lent out.
+    /// Puts the cache back.
     pub(crate) fn give_cache(&mut self, cache: Cache) {
         self.cache = cache;
     }
@@ -224,7 +224,7 @@ fn joins(render: &Render, joining: &Joining) -> Vec<Join> {
     objects.map(|object| join(object, joining)).collect()
 }
 
-/// Returns which object something that a build makes is.
+/// Returns the identity of a rendered object.
 pub(super) fn join(object: &Rendered, joining: &Joining) -> Join {
     let namespace = object.namespace().map(Arc::from);
     let (group, kind) = (&object.id.group, &object.id.kind);
@@ -232,8 +232,8 @@ pub(super) fn join(object: &Rendered, joining: &Joining) -> Join {
     joining.find(group, kind, namespace, &name).0
 }
 
-/// Returns what each file is that a kustomization names. What one lists as a resource holds documents, whatever else
-/// reads it (SC-12).
+/// Returns how each file that a kustomization references is used. A file listed as a resource counts as manifests,
+/// whatever else reads it.
 fn parts(graph: &Graph) -> BTreeMap<RepoPath, Part> {
     let mut parts = BTreeMap::new();
     let readers: Vec<_> = graph

@@ -1,4 +1,4 @@
-//! Which kinds exist, so that a document can be joined with a live object.
+//! The catalog of known kinds, used to match documents with live objects.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,8 @@ use model::{Sensitivity, ServedType, TypeId};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// What a server serves: API group and kind to resource. A document of a kind that is not listed keeps its bytes
-/// (IX-10), and is never a reason to refuse the folder (PI-3).
+/// The types that an API server serves, by group and kind. A document of an unknown kind is left unchanged and never
+/// causes the folder to be refused.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TypeCatalog {
     groups: BTreeMap<String, BTreeMap<String, KnownType>>,
@@ -18,7 +18,7 @@ pub struct TypeCatalog {
 pub struct KnownType {
     /// Group and resource.
     pub type_id: TypeId,
-    /// Whether its objects live in namespaces.
+    /// Whether the type is namespaced.
     pub namespaced: bool,
     /// Whether its objects must be encrypted before they are written.
     pub sensitive: bool,
@@ -43,7 +43,7 @@ impl TypeCatalog {
         self.groups.get(group)?.get(kind)
     }
 
-    /// Returns the kinds that another catalog does not know, or knows as something else.
+    /// Returns the kinds that are missing or different in another catalog.
     pub(super) fn kinds_unlike<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a str> {
         self.groups.iter().flat_map(move |(group, kinds)| {
             let kinds = kinds.iter();
@@ -52,7 +52,7 @@ impl TypeCatalog {
         })
     }
 
-    /// Says whether objects of a type must be encrypted. An unknown type counts as sensitive.
+    /// Whether objects of a type must be encrypted. An unknown type counts as sensitive.
     pub fn is_sensitive(&self, type_id: &TypeId) -> bool {
         let kinds = self.groups.get(&*type_id.group).into_iter();
         let mut known = kinds.flat_map(BTreeMap::values);
@@ -60,7 +60,7 @@ impl TypeCatalog {
         found.is_none_or(|one| one.sensitive)
     }
 
-    /// Says whether no type is known at all.
+    /// Whether no type is known at all.
     pub fn is_empty(&self) -> bool {
         self.groups.is_empty()
     }
@@ -76,7 +76,7 @@ impl<'a> FromIterator<&'a ServedType> for TypeCatalog {
     }
 }
 
-/// The kinds that every Kubernetes API server serves, as one recorded them: one JSON object a line.
+/// The recorded built-in kinds of Kubernetes, one JSON object per line.
 const BUILT_IN: &str = include_str!("../../data/kinds.jsonl");
 
 #[derive(Deserialize)]
@@ -107,7 +107,7 @@ pub fn built_in_types(sensitivity: &Sensitivity) -> Vec<ServedType> {
         .collect()
 }
 
-/// Reads the type that a CustomResourceDefinition makes, in its stored version.
+/// Returns the type that a CustomResourceDefinition defines, in its storage version.
 ///
 /// # Errors
 /// Returns the field that is missing.

@@ -1,4 +1,4 @@
-//! What forbids to write a folder, as far as the whole of it shows.
+//! Validation of a folder as a whole.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::role::{Part, is_yaml};
 use crate::kustomize::register::governing;
 
 impl Folder {
-    /// Judges the folder.
+    /// Validates the folder.
     ///
     /// # Errors
     /// Returns every issue at once, sorted by path, line and kind.
@@ -21,8 +21,8 @@ impl Folder {
         issues.extend_from_slice(&self.rule_issues);
         for path in &self.faulty {
             let file = &self.scanned[path];
-            // A values file is read by Helm and no document of the mirror (SC-13), and neither is what a patch or a
-            // generator reads (SC-11, SC-12).
+            // A values file is read by Helm and no document of the mirror, and neither is what a patch or a
+            // generator reads.
             let is_values = file.may_be_values && self.values_files.contains_key(path);
             // What a kustomization lists it needs, so what kustomize says of it counts: nobody can hide such a file.
             let is_told = file.part == Part::Built && self.builds.blames(path);
@@ -66,8 +66,7 @@ impl Folder {
         governing(self.builds.graph(), path, &self.path).is_some()
     }
 
-    /// Reports YAML that no path can name: its documents are not seen, so their objects would be written a second
-    /// time (SC-9).
+    /// Reports YAML files with invalid paths. Their documents cannot be read, so their objects would be duplicated.
     fn unusable(&self, issues: &mut Vec<Refusal>) {
         let mut open: Vec<(String, &Directory)> = Vec::new();
         let directory = self.files.folder(&self.path);
@@ -95,7 +94,7 @@ impl Folder {
         }
     }
 
-    /// Reports why builds do not work, but for places that are reported already.
+    /// Reports build errors, except at locations that are already reported.
     fn unbuildable(&self, issues: &mut Vec<Refusal>) {
         let place = |issue: &Refusal| issue.at.as_ref().map(|at| (at.path.clone(), at.line));
         let told: BTreeSet<_> = issues.iter().map(place).collect();
@@ -119,8 +118,8 @@ impl Folder {
                     &path,
                     None,
                     Actor::Author,
-                    "the path of the folder leads through something that is no folder",
-                    "point spec.path at a real folder",
+                    "a component of the folder's path is not a directory",
+                    "point spec.path at a directory",
                 ));
             }
             way = path.parent().as_repo_path().cloned();
@@ -128,7 +127,7 @@ impl Folder {
         issues
     }
 
-    /// Reports each document whose identity an earlier one claims (IX-3).
+    /// Reports each document whose identity an earlier one claims.
     fn duplicates(&self, issues: &mut Vec<Refusal>) {
         for claim in &self.disputed {
             // Unlisted files under a kustomization are not applied, so only their object is refused.
@@ -149,7 +148,7 @@ impl Folder {
                     Some(document.name_line),
                     Actor::Author,
                     format!(
-                        "{} stands twice: first in {} line {}",
+                        "duplicate {}: first defined in {} line {}",
                         document.title(),
                         first.path,
                         first.name_line
@@ -161,8 +160,7 @@ impl Folder {
         }
     }
 
-    /// Reports each object of a build that a document beside the builds is too, or that builds make of several
-    /// documents (IX-3, IX-7).
+    /// Reports each rendered object that also has a document outside the builds, or is rendered from several documents.
     fn clashes(&self, issues: &mut Vec<Refusal>) {
         for (id, made) in self.builds.objects() {
             let alone = self.claims.get(&Claim::Object(id.clone()));
@@ -186,7 +184,7 @@ impl Folder {
                     &place.0,
                     line(place),
                     Actor::Author,
-                    format!("{id} stands twice: first in {}{of_first}", first.0),
+                    format!("duplicate {id}: first defined in {}{of_first}", first.0),
                     "keep one of the two documents",
                 );
                 issues.push(with_field(issue, "metadata.name"));
@@ -204,7 +202,7 @@ impl Folder {
             path,
             None,
             Actor::Author,
-            "the folder holds more YAML than is read; this file is the largest",
+            "the folder exceeds the total YAML size limit; this is its largest file",
             "split the folder into several",
         ))
     }

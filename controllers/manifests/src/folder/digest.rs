@@ -1,4 +1,4 @@
-//! What a document means, as a short hash, so that a folder need not hold what its documents say.
+//! Content hashes of documents, so that the folder index need not keep their content.
 
 use std::fmt;
 use std::io;

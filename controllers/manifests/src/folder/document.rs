@@ -11,48 +11,47 @@ use super::texts::Texts;
 use crate::folder::TypeCatalog;
 use crate::yaml::Reading;
 
-/// A Kubernetes document: it has an `apiVersion`, a `kind` and a `metadata.name`. What it means is not kept;
-/// its digest is.
+/// A Kubernetes document: it has an `apiVersion`, a `kind` and a `metadata.name`. Only a digest of its content is kept.
 #[derive(Clone, PartialEq)]
 pub struct Document {
     /// Its file.
     pub path: RepoPath,
-    /// Its position in the file, counted from 0.
+    /// Its position in the file (0-based).
     pub index: usize,
     /// Its position among the items, if the YAML document is a `List`.
     pub item: Option<usize>,
-    /// The line where it starts, counted from 1.
+    /// The line where it starts (1-based).
     pub line: u32,
     /// The line of its name.
     pub name_line: u32,
-    /// `apiVersion` as it is written.
+    /// `apiVersion` as written.
     pub api_version: Arc<str>,
-    /// Which object it is.
+    /// The object that it represents.
     pub join: Join,
-    /// What it means, as a hash.
+    /// The hash of its content.
     pub digest: Digest,
     /// Whether SOPS encrypted it.
     pub encrypted: bool,
-    /// What makes it unsafe to edit, with its line. It claims its identity all the same (IX-6).
+    /// The line and reason that make it unsafe to edit. It still claims its identity.
     pub problem: Option<(u32, String)>,
     written: Written,
 }
 
-/// Which object a document stands for.
+/// The result of matching a document with an object identity.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Join {
-    /// This one.
+    /// The document represents this object.
     Object(ResourceId),
-    /// The kind is not in the catalog, so the document is never touched (IX-10).
+    /// The kind is not in the catalog, so the document is never touched.
     UnknownKind,
-    /// The kind lives in namespaces and the document names none. Nothing is inferred (NS-4): whoever applies the
-    /// folder decides the namespace, so the document may be any object or several, and is never touched.
+    /// The kind is namespaced and the document has no namespace. None is inferred: the applier decides it, so the
+    /// document may represent any number of objects and is never touched.
     NoNamespace,
     /// A name that no object can have, as in an encrypted or templated document.
     NoObject,
 }
 
-/// The identity of a document as it is written.
+/// The identity of a document as written.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Written {
     kind: Arc<str>,
@@ -60,12 +59,12 @@ struct Written {
     name: Arc<str>,
 }
 
-/// What makes two documents the same one: version-free, so that two versions of one object clash.
+/// The key for duplicate detection. It has no version, so two versions of one object conflict.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Claim {
-    /// An object that is known.
+    /// A known object.
     Object(ResourceId),
-    /// What is written, where that is no object that is known.
+    /// The identity as written, for a document that matches no known object.
     Written {
         group: Arc<str>,
         kind: Arc<str>,
@@ -74,7 +73,7 @@ pub(crate) enum Claim {
     },
 }
 
-/// What documents are joined with objects by.
+/// The context for matching documents with objects.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Joining {
     /// The kinds that are known.
@@ -83,7 +82,7 @@ pub struct Joining {
     pub namespace: Option<Namespace>,
 }
 
-/// What a document of a text turned out to be.
+/// The classification of a YAML document.
 #[derive(Clone, PartialEq)]
 pub(crate) enum Content {
     Document(Box<Document>),
@@ -94,7 +93,7 @@ pub(crate) enum Content {
         line: u32,
         reading: Box<Reading>,
     },
-    /// An object with `generateName` and no name, such as a hook. No live object is its own, so it is left alone.
+    /// An object with `generateName` and no name, such as a hook. It matches no live object and is left alone.
     Unnamed {
         group: String,
         kind: Arc<str>,
@@ -103,14 +102,14 @@ pub(crate) enum Content {
     Other(MissingField),
 }
 
-/// What a document lacks to be a Kubernetes object.
+/// The required fields that a non-Kubernetes document lacks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MissingField {
     /// The fields.
     pub(crate) fields: Vec<&'static str>,
-    /// Where the first of them would stand.
+    /// The line where the first of them belongs.
     pub(crate) line: u32,
-    /// The field that is there, but is no text.
+    /// A field that is present but is not a string.
     pub(crate) no_text: Option<&'static str>,
     /// Whether it has a kind and a name, so that it is probably meant as an object.
     pub(crate) is_object: bool,
@@ -123,7 +122,8 @@ pub(crate) const NOTED: [&[&str]; 3] = [
     &["metadata", "namespace"],
 ];
 
-/// Says what a document of a text is; its reading has the lines of the [`NOTED`] fields. It is not joined yet.
+/// Classifies a YAML document, without matching it to an object. Its reading must have the lines of the [`NOTED`]
+/// fields.
 pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Content {
     if reading.is_empty || reading.value.is_null() {
         return Content::Empty;
@@ -225,14 +225,14 @@ impl Joining {
         }
     }
 
-    /// Says whether the document's kind holds secrets.
+    /// Whether the document's kind holds secrets.
     pub(crate) fn is_sensitive(&self, document: &Document) -> bool {
         self.catalog
             .find(document.group(), document.kind())
             .is_some_and(|known| known.sensitive)
     }
 
-    /// Returns the object that something of this name is, and the namespace that it has in effect.
+    /// Returns the object with this name, and its effective namespace.
     pub(crate) fn find(
         &self,
         group: &str,
@@ -254,7 +254,7 @@ impl Joining {
                 return (Join::NoNamespace, None);
             }
         }
-        // A name that SOPS encrypted is no name: such a document is never touched (SE-9).
+        // A name that SOPS encrypted is unusable: such a document is never touched.
         if is_ciphertext(name) || namespace.as_deref().is_some_and(is_ciphertext) {
             return (Join::NoObject, namespace);
         }
@@ -271,14 +271,14 @@ impl Joining {
     }
 }
 
-/// Says whether a document carries what SOPS writes: its block with a message authentication code.
+/// Whether a document has a `sops` block with a MAC.
 pub(crate) fn is_encrypted(value: &Value) -> bool {
     value
         .get("sops")
         .is_some_and(|sops| sops.get("mac").is_some())
 }
 
-/// Says whether SOPS encrypted a text.
+/// Whether SOPS encrypted a string.
 fn is_ciphertext(text: &str) -> bool {
     text.starts_with("ENC[")
 }
@@ -292,17 +292,17 @@ impl Document {
         }
     }
 
-    /// Returns `metadata.name` as it is written.
+    /// Returns `metadata.name` as written.
     pub(crate) fn name(&self) -> &Arc<str> {
         &self.written.name
     }
 
-    /// Returns `metadata.namespace` as it is written.
+    /// Returns `metadata.namespace` as written.
     pub fn namespace(&self) -> Option<&str> {
         self.written.namespace.as_deref()
     }
 
-    /// Says whether nobody can tell which object it is, because SOPS encrypted what says it.
+    /// Whether SOPS encrypted the fields that identify the object.
     pub(crate) fn has_encrypted_identity(&self) -> bool {
         let Written {
             kind,
@@ -314,7 +314,7 @@ impl Document {
             || namespace.as_deref().is_some_and(is_ciphertext)
     }
 
-    /// Returns the object that the document stands for, if it is known.
+    /// Returns the object that the document represents, if it is known.
     pub fn id(&self) -> Option<&ResourceId> {
         match &self.join {
             Join::Object(id) => Some(id),
@@ -335,13 +335,13 @@ impl Document {
         }
     }
 
-    /// Returns the API group as it is written.
+    /// Returns the API group as written.
     pub(super) fn group(&self) -> &str {
         let version = self.api_version.split_once('/');
         version.map_or("", |(group, _)| group)
     }
 
-    /// Shares the texts that most documents have in common with the documents before.
+    /// Interns the strings that most documents share.
     pub(crate) fn share(&mut self, texts: &mut Texts) {
         texts.share(&mut self.api_version);
         texts.share(&mut self.written.kind);
@@ -350,12 +350,12 @@ impl Document {
         }
     }
 
-    /// Returns `kind` as it is written.
+    /// Returns `kind` as written.
     pub fn kind(&self) -> &str {
         &self.written.kind
     }
 
-    /// Says whether the document names its namespace.
+    /// Whether the document names its namespace.
     pub fn has_namespace(&self) -> bool {
         self.written.namespace.is_some()
     }

@@ -1,10 +1,10 @@
-//! The values files that documents of a folder name for Helm, so that they have a role there (SC-13).
+//! Finds the Helm values files that documents reference, so that they are not treated as manifests.
 
 use model::RepoPath;
 use serde_json::Value;
 
-/// Returns the files of the repository that an Argo CD `Application` or a Flux `HelmRelease` takes values from.
-/// Files of a chart that comes from elsewhere, and addresses, are none.
+/// Returns the values files in this repository that an Argo CD `Application` or a Flux `HelmRelease` references. URLs
+/// and files of external charts are excluded.
 pub(crate) fn values_files(document: &Value) -> Vec<RepoPath> {
     let text = |pointer: &str| document.pointer(pointer).and_then(Value::as_str);
     let group = text("/apiVersion").and_then(|version| version.split_once('/'));
@@ -53,7 +53,7 @@ fn of_release(document: &Value) -> Vec<Option<RepoPath>> {
     names.map(|name| resolve("", name)).collect()
 }
 
-/// Joins two paths, and follows the steps to a parent. What leaves the repository is nothing.
+/// Joins two paths and resolves `..`. Returns `None` if the result leaves the repository.
 fn resolve(folder: &str, name: &str) -> Option<RepoPath> {
     let mut parts = Vec::new();
     for part in folder.split('/').chain(name.split('/')) {

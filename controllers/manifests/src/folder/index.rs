@@ -1,4 +1,4 @@
-//! The whole folder as it was found, kept up to date at the cost of what changed.
+//! The folder index, updated incrementally from commit to commit.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -26,8 +26,8 @@ pub(super) const RULES: &str = ".gittargetignore";
 /// The most bytes of YAML that one folder may hold.
 pub(super) const LARGEST_FOLDER: usize = 256 << 20;
 
-/// A folder of manifests: the role of every file and the identity of every document, and nothing of what they
-/// say. [`Folder::update`] brings it to another commit by reading only the files that differ.
+/// The index of a folder of manifests: file roles and document identities, without content. [`Folder::update`] moves it
+/// to another commit by reading only changed files.
 #[derive(Debug, Clone)]
 pub struct Folder {
     pub(super) path: FolderPath,
@@ -43,7 +43,7 @@ pub struct Folder {
     /// The kustomizations that are not hidden.
     kustomizations: BTreeSet<RepoPath>,
     pub(super) builds: Builds,
-    /// The values files that documents name, each with how many name it.
+    /// The referenced values files, with their reference counts.
     pub(super) values_files: BTreeMap<RepoPath, usize>,
     pub(super) facts: FolderFacts,
     pub(super) bytes: usize,
@@ -55,15 +55,15 @@ pub struct Folder {
 /// The pattern that hides a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Shadow {
-    /// The pattern as it is written.
+    /// The pattern as written.
     pub(crate) pattern: String,
-    /// Its line, counted from 1.
+    /// Its line (1-based).
     pub(crate) line: u32,
-    /// The file that it stands in.
+    /// The ignore file that contains it.
     pub(crate) rules: String,
 }
 
-/// Where a document stands: its file, and its position there.
+/// A document's file and position.
 pub(super) type DocumentLocation = (RepoPath, Position);
 
 /// The documents that claim one identity.
@@ -97,7 +97,7 @@ impl Claimants {
 pub struct AcceptedFolder<'a>(pub(super) &'a Folder);
 
 impl Folder {
-    /// Starts with a folder that holds nothing.
+    /// Creates an empty index.
     pub fn new(path: FolderPath) -> Self {
         Self {
             path,
@@ -120,10 +120,10 @@ impl Folder {
         }
     }
 
-    /// Reads a folder from nothing.
+    /// Reads a folder from scratch.
     ///
     /// # Errors
-    /// Returns the content that could not be read.
+    /// Fails if file content cannot be read.
     pub fn read(
         tree: FileTree<'_>,
         path: FolderPath,
@@ -132,10 +132,10 @@ impl Folder {
         Self::read_prepared(tree, path, joining, [])
     }
 
-    /// Reads a folder from nothing, of which others scan some files. Each piece is asked for when its turn has come.
+    /// Reads a folder from scratch, using files that were scanned elsewhere. Each batch is requested when it is needed.
     ///
     /// # Errors
-    /// Returns the content that could not be read.
+    /// Fails if file content cannot be read.
     pub fn read_prepared(
         tree: FileTree<'_>,
         path: FolderPath,
@@ -147,21 +147,20 @@ impl Folder {
         Ok(folder)
     }
 
-    /// Returns what its documents are joined with objects by.
+    /// Returns the context for matching documents with objects.
     pub(crate) fn joining(&self) -> &Joining {
         &self.joining
     }
 
-    /// Returns where the folder is.
+    /// Returns the folder's path.
     pub fn path(&self) -> &FolderPath {
         &self.path
     }
 
-    /// Brings the folder to what the tree holds. Files that are as before are not read again.
+    /// Updates the index to a tree. Unchanged files are not read again.
     ///
     /// # Errors
-    /// Returns the content that could not be read; the folder is then as good as new, and the next update reads
-    /// everything.
+    /// Fails if file content cannot be read. The index is then reset, and the next update reads everything.
     pub fn update(&mut self, tree: FileTree<'_>, joining: &Joining) -> Result<(), ReadError> {
         self.update_prepared(tree, joining, PreparedQueue::new([]))
     }
@@ -205,7 +204,7 @@ impl Folder {
         Ok(())
     }
 
-    /// Brings the builds to what the tree holds, and gives each file the part in them that it has now.
+    /// Updates the builds to a tree, and records how they use each file.
     fn build(&mut self, tree: FileTree<'_>) -> Result<(), ReadError> {
         let starts: BTreeSet<FolderPath> =
             self.kustomizations.iter().map(RepoPath::parent).collect();
@@ -235,7 +234,7 @@ impl Folder {
         Ok(())
     }
 
-    /// Says whether the file has the ignore rules, which give every other file its role.
+    /// Whether the file has the ignore rules, which give every other file its role.
     fn holds_rules(&self, path: &RepoPath) -> bool {
         self.path.strip(path) == Some(RULES)
     }
@@ -260,8 +259,7 @@ impl Folder {
         Ok(())
     }
 
-    /// Says whether the rules hide a file. What stands in a hidden folder is never seen; outside of one, some
-    /// names cannot be hidden (SC-4).
+    /// Whether the rules ignore a file. Everything in an ignored directory is ignored; elsewhere, some names cannot be.
     pub(super) fn is_hidden(&self, below: &str) -> bool {
         let name = below.rsplit('/').next().unwrap_or(below);
         if cannot_be_hidden(name) {
@@ -352,7 +350,7 @@ impl Folder {
         self.detach(&mut file);
     }
 
-    /// Counts the documents of a file in, as the part asks for that it has.
+    /// Adds a file's documents to the index, according to how the builds use the file.
     fn attach(&mut self, file: &mut ScannedFile) {
         if file.part == Part::Input {
             return;
@@ -367,7 +365,7 @@ impl Folder {
         }
     }
 
-    /// Takes back what [`attach`](Self::attach) did.
+    /// Reverses [`attach`](Self::attach).
     fn detach(&mut self, file: &mut ScannedFile) {
         if file.part == Part::Input {
             return;
@@ -382,7 +380,7 @@ impl Folder {
         }
     }
 
-    /// Notes what a document claims. The first one by path and position has the identity (IX-3).
+    /// Records a document's identity. The first document by path and position owns it.
     fn claim(&mut self, claim: Claim, document: &Document) {
         let place = (document.path.clone(), document.position());
         if matches!(document.join, Join::NoNamespace | Join::NoObject) {
@@ -427,8 +425,8 @@ impl Folder {
         }
     }
 
-    /// Says whether everything would be joined as it is. Kinds come and go with each definition that is installed in the
-    /// cluster, and few of them are in the folder.
+    /// Whether every document would match the same object as now. The catalog changes with each CRD in the cluster, but
+    /// few of those kinds are in the folder.
     pub(super) fn joins_alike(&self, joining: &Joining) -> bool {
         if self.joining.namespace != joining.namespace {
             return false;
@@ -445,7 +443,7 @@ impl Folder {
                 || built.any(|object| changed.contains(object.id.kind.as_str())))
     }
 
-    /// Joins every document anew, without reading a file.
+    /// Joins every document again, without reading a file.
     fn join_all(&mut self) {
         self.claims.clear();
         self.disputed.clear();
@@ -474,12 +472,12 @@ impl Folder {
         files.flat_map(|file| &file.documents)
     }
 
-    /// Returns what the folder holds.
+    /// Returns the folder's document and file counts.
     pub fn facts(&self) -> &FolderFacts {
         &self.facts
     }
 
-    /// Says whether a file holds a sensitive object or an encrypted document.
+    /// Whether a file holds a sensitive object or an encrypted document.
     pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
         let file = self.scanned.get(path);
         file.is_some_and(|file| {
@@ -517,7 +515,7 @@ impl Folder {
         (self.facts.without_namespace > 0 || built.any(is_bare)) && namespaces.len() <= 1
     }
 
-    /// Returns the document that a build makes an object of, in the folder or outside of it.
+    /// Returns the source document of a rendered object, inside or outside the folder.
     pub(super) fn place(&self, made: &Made) -> Option<DocumentLocation> {
         let build = self.builds.all().get(&made.root)?;
         let object = build.render.objects.get(made.at)?;
@@ -537,24 +535,24 @@ impl Folder {
         layout(self.builds.graph(), &self.path)
     }
 
-    /// Returns what its kustomizations build to, by their folders.
+    /// Returns the output of its kustomizations, by directory.
     pub fn renders(&self) -> impl Iterator<Item = (&FolderPath, &Render)> {
         let builds = self.builds.all().iter();
         builds.map(|(root, build)| (root, &*build.render))
     }
 
-    /// Lends out what was read of kustomize files, for builds of what is planned.
+    /// Takes the cache of parsed kustomize files, for building planned changes.
     pub(crate) fn take_cache(&mut self) -> Cache {
         self.builds.take_cache()
     }
 
-    /// Takes back what was lent out.
+    /// Puts the cache back.
     pub(crate) fn give_cache(&mut self, cache: Cache) {
         self.builds.give_cache(cache);
     }
 
-    /// Returns the document at a place. Positions count what is in the file, so a file with a gap holds fewer
-    /// documents than its last position says (MD-2).
+    /// Returns the document at a place. Positions count what is in the file, so a file with a gap holds fewer documents
+    /// than its last position says.
     pub(super) fn at(&self, place: &DocumentLocation) -> &Document {
         self.document(place)
             .expect("because a place is noted with its document and forgotten with it")

@@ -1,4 +1,4 @@
-//! The reasons for which a folder is not written, each with its place and its remedy.
+//! Constructors for folder-level refusals, each with a location and a remedy.
 
 use model::{Actor, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RepoPath, Unusable};
 
@@ -29,8 +29,7 @@ pub(crate) fn folder_issue(
     }
 }
 
-/// Reports a file that no path can name; `folder` is the one that it stands in, where that is not the repository's
-/// root.
+/// Reports a file with an invalid path; `folder` is its directory, unless that is the repository root.
 pub(crate) fn unusable(folder: Option<RepoPath>, one: &Unusable) -> Refusal {
     Refusal {
         code: RefusalCode::UnsupportedContent,
@@ -44,7 +43,7 @@ pub(crate) fn unusable(folder: Option<RepoPath>, one: &Unusable) -> Refusal {
         }),
         actor: Actor::Author,
         message: format!(
-            "\"{}\" is not read, whatever it holds: {}",
+            "\"{}\" cannot be read: {}",
             one.escaped(),
             one.rule
         ),
@@ -52,7 +51,7 @@ pub(crate) fn unusable(folder: Option<RepoPath>, one: &Unusable) -> Refusal {
     }
 }
 
-/// Reports a pattern that makes the ignore rules useless (SC-16).
+/// Reports a pattern that makes the ignore rules useless.
 pub(crate) fn invalid_rules(path: &RepoPath, problem: ignore::Problem) -> Refusal {
     Refusal {
         code: RefusalCode::IgnoreShadowsManagedPath,
@@ -62,7 +61,7 @@ pub(crate) fn invalid_rules(path: &RepoPath, problem: ignore::Problem) -> Refusa
             Some(problem.line),
             Actor::Author,
             format!("the pattern {:?} {}", problem.pattern, problem.message),
-            "name only what is to be left alone",
+            "list only the paths to ignore",
         )
     }
 }

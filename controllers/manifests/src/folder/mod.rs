@@ -1,14 +1,14 @@
-//! A folder of manifests as plain values, and whether it may be written at all.
+//! Indexes a folder of manifests and decides whether it may be written.
 //!
-//! [`Folder`] gives every file one role and every document its identity, and is brought from commit to commit by
-//! reading only what differs; [`Folder::accept`] turns it into an [`AcceptedFolder`] or into every issue at once.
-//! Only an accepted folder is ever planned on. Nothing here looks at what is wanted: a folder is judged by its own
-//! bytes. Documents that kustomizations build stand for the objects that they are built to.
+//! [`Folder`] records the role of every file and the identity of every document, and moves between commits by reading
+//! only changed files. [`Folder::accept`] returns an [`AcceptedFolder`], which planning requires, or all issues.
+//! Validation depends only on the folder's content, never on the desired changes. A document that a kustomization
+//! builds represents the rendered object.
 //!
-//! Reading order: `role` (what a file is), [`document`](Document) (what a document is), `helm` (the values files it names),
-//! `scan` (one file), `prepared` (files scanned ahead), `builds` (what kustomizations make of files), `index`
-//! (the whole folder), `classify` (what forbids to write it), `accepted` (what a plan asks); `issue` words the issues,
-//! `digest` stands for what documents say, `texts` holds equal texts once.
+//! Reading order: `role` (file roles), [`document`](Document) (document identity), `helm` (values files), `scan` (one
+//! file), `prepared` (parallel scans), `builds` (rendered kustomizations), `index` (the whole folder), `classify`
+//! (validation), `accepted` (planner queries). Helpers: `issue` (refusals), `digest` (content hashes), `texts` (string
+//! interning).
 
 mod accepted;
 mod builds;

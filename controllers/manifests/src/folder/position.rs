@@ -12,7 +12,7 @@ pub(crate) const ITEMS: &str = "items";
 /// Where an object is in its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Position {
-    /// The YAML document, counted from 0.
+    /// The YAML document (0-based).
     pub(crate) document: usize,
     /// The item, if that document is a `List`.
     pub(crate) item: Option<usize>,

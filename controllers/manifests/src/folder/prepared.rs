@@ -1,4 +1,4 @@
-//! Files that were scanned before their folder is put together, so that a caller can use several threads.
+//! Files scanned before the folder index is built, so that a caller can scan on several threads.
 
 use std::iter::Peekable;
 
@@ -6,11 +6,11 @@ use model::{Content, Contents, FileChange, FileEntry, FolderPath, ReadError, Rep
 
 use super::scan::{Read, ScannedFile, needs_content, scan};
 
-/// Files of one folder that are scanned already, in the order in which the folder goes through them.
+/// Scanned files of one folder, in the order in which the index visits them.
 #[derive(Debug, Default)]
 pub struct Prepared(Vec<(RepoPath, ScannedFile)>);
 
-/// The prepared files that a folder has not come to yet.
+/// The prepared files that the index has not consumed yet.
 pub(super) struct PreparedQueue<'a>(
     Peekable<Box<dyn Iterator<Item = (RepoPath, ScannedFile)> + 'a>>,
 );

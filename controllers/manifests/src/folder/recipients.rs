@@ -1,4 +1,4 @@
-//! Encrypted files whose recipients differ from those that their creation rule, or else the target, names.
+//! Finds encrypted files whose recipients differ from those of their creation rule or, without one, the target.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use sops::{Recipient, SopsConfig};
 
 use super::index::Folder;
 
-/// What names other recipients than a file has.
+/// The source of the expected recipients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RecipientSource {
     /// A creation rule of this `.sops.yaml`. The next write of the file follows it.
@@ -69,7 +69,7 @@ impl Folder {
     /// target. `tree` is the one that the folder was last updated with.
     ///
     /// # Errors
-    /// Returns the content that could not be read.
+    /// Fails if file content cannot be read.
     pub fn stale_recipients(
         &mut self,
         tree: FileTree<'_>,

@@ -1,19 +1,19 @@
-//! The one role that each entry below a folder has (SC-1 to SC-15, as far as plain folders go).
+//! Assigns each entry of a folder exactly one role.
 
 use model::FileEntry;
 
 use crate::kustomize::parse::FILE_NAMES;
 
-/// What an entry is to the folder. The first rule that fits decides.
+/// The role of an entry in the folder. The first that matches applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// The rules for what is not looked at.
+    /// The folder's `.gittargetignore`.
     IgnoreRules,
-    /// Ignore rules below the root of the folder, which nobody reads.
+    /// A `.gittargetignore` below the folder's root, where it has no effect.
     MisplacedIgnoreRules,
     /// A kustomization.
     Kustomization,
-    /// The configuration of SOPS.
+    /// The SOPS configuration.
     SopsConfig,
     /// YAML that may hold managed documents.
     Candidate,
@@ -23,19 +23,19 @@ pub(crate) enum Role {
     Link,
     /// A submodule.
     Submodule,
-    /// Anything else: left alone, never a reason to refuse (D28).
+    /// Anything else: left alone, never a reason to refuse.
     Passenger,
 }
 
-/// What a file is to the builds of the folder.
+/// How the folder's builds use a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Part {
-    /// Nothing: its documents stand for objects as they are written.
+    /// Not used: its documents represent objects as written.
     #[default]
     Alone,
-    /// A resource: its documents stand for the objects that builds make of them (IX-7).
+    /// A resource: its documents represent the objects rendered from them.
     Built,
-    /// What a patch or a generator reads: no document of the mirror (SC-11, SC-12).
+    /// The input of a patch or generator, which is not mirrored.
     Input,
 }
 
@@ -59,23 +59,23 @@ pub(crate) fn role(below: &str, entry: &FileEntry) -> Role {
     }
 }
 
-/// Says whether no ignore rule can hide a file of this name (SC-4).
+/// Whether no ignore rule can hide a file of this name.
 pub(crate) fn cannot_be_hidden(name: &str) -> bool {
     matches!(name, "README.md" | ".sops.yaml") || is_kustomization(name)
 }
 
-/// Says whether a file name is that of a kustomization.
+/// Whether a file name is a kustomization's.
 pub(crate) fn is_kustomization(name: &str) -> bool {
     FILE_NAMES.contains(&name)
 }
 
-/// Says whether a file name is that of YAML.
+/// Whether a file name has a YAML extension.
 pub(crate) fn is_yaml(name: &str) -> bool {
     name.ends_with(".yaml") || name.ends_with(".yml")
 }
 
-/// Says whether a link may hide manifests: one with a YAML name does, and one without any extension may lead to
-/// a folder, which the tree alone does not tell. What people commonly link without an extension is let through.
+/// Whether a link may hide manifests: one with a YAML name does, and one without any extension may lead to a folder,
+/// which the tree alone does not tell. What people commonly link without an extension is let through.
 fn is_opaque_link(name: &str) -> bool {
     const COMMON: [&str; 4] = ["LICENSE", "LICENCE", "COPYING", "NOTICE"];
     is_yaml(name) || (!name.contains('.') && !COMMON.contains(&name))

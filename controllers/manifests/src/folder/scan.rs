@@ -1,4 +1,4 @@
-//! One file of a folder, read once: its documents, and what is wrong with it.
+//! Scans one file for its documents and issues.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,22 +15,22 @@ use crate::encoding::{self, manifest_text};
 use crate::ignore::pattern_of;
 use crate::yaml::{self, FieldLines, FieldPath, Reading};
 
-/// What a file turned out to be.
+/// The result of scanning a file.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct ScannedFile {
     /// Its documents, in their order.
     pub(crate) documents: Vec<Document>,
-    /// What forbids to write the folder.
+    /// The issues that make the folder unwritable.
     pub(crate) issues: Vec<Refusal>,
     /// The values files that its documents name.
     pub(crate) values_files: Vec<RepoPath>,
-    /// Whether all that is wrong with it is that it holds no Kubernetes objects, as a values file does not.
+    /// Whether its only issue is that it has no Kubernetes objects, as is true of a values file.
     pub(crate) may_be_values: bool,
     /// Its size, where it was read.
     pub(crate) bytes: usize,
     /// Whether it is YAML that holds Kubernetes documents, or comments only.
     pub(crate) managed: bool,
-    /// What it is to the builds of the folder.
+    /// How the folder's builds use it.
     pub(crate) part: Part,
     /// Group and kind of its objects that have `generateName` and no name.
     pub(crate) unnamed: Vec<(String, Arc<str>)>,
@@ -40,16 +40,16 @@ pub(crate) struct ScannedFile {
     pub(crate) recipients: Option<BTreeSet<String>>,
 }
 
-/// What is read of a file.
+/// The result of reading a file.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Read<'a> {
     /// Its content.
     Bytes(&'a [u8]),
-    /// It is larger than what is read.
+    /// It exceeds the size limit.
     TooLarge,
 }
 
-/// Says whether the content of the entry matters.
+/// Whether the content of the entry matters.
 pub(crate) fn needs_content(below: &str, entry: &FileEntry) -> bool {
     matches!(
         role(below, entry),
@@ -109,13 +109,13 @@ impl Scan<'_> {
             Role::Link => self.issue(
                 IssueKind::ForeignSymlink,
                 None,
-                "a symbolic link stands where manifests are expected, and links are never followed",
+                "found a symbolic link where manifests are expected, and links are never followed",
                 "replace the link with what it points at, or move it out of the folder",
             ),
             Role::Submodule => self.issue(
                 IssueKind::ForeignSubmodule,
                 None,
-                "a submodule stands in the folder, and its content is not seen",
+                "the folder contains a submodule, whose content cannot be read",
                 "move the submodule out of the folder",
             ),
             Role::MisplacedIgnoreRules => {
@@ -150,7 +150,7 @@ impl Scan<'_> {
             .map_or_else(|_| name.to_owned(), |path| path.to_string())
     }
 
-    /// Looks for objects in a kustomization; what else is wrong with it, its build tells.
+    /// Looks for objects in a kustomization. Its other problems are reported by the build.
     fn kustomization(&mut self, read: Read<'_>) {
         let is_kustomization = |document: &Document| {
             matches!(document.kind(), "Kustomization" | "Component")
@@ -160,10 +160,10 @@ impl Scan<'_> {
     }
 
     fn sops_config(&mut self, read: Read<'_>) {
-        self.objects(read, "the configuration of SOPS", |_| false);
+        self.objects(read, "the SOPS configuration", |_| false);
     }
 
-    /// Reports the objects in a file that is none of manifests.
+    /// Reports objects in a file that is not a manifest.
     fn objects(&mut self, read: Read<'_>, what: &str, is_its_own: fn(&Document) -> bool) {
         let Read::Bytes(bytes) = read else { return };
         let Some(Ok(readings)) = encoding::decode(bytes).as_deref().map(read_documents) else {
@@ -175,7 +175,7 @@ impl Scan<'_> {
                 Content::Document(document) if !is_its_own(&document) => self.issue(
                     IssueKind::MixedManagedAllowlisted,
                     Some(line),
-                    format!("{what} also holds {}", document.title()),
+                    format!("{what} also contains {}", document.title()),
                     "move the object to a file of its own",
                 ),
                 _ => {}
@@ -213,7 +213,7 @@ impl Scan<'_> {
                 IssueKind::InvalidYaml,
                 None,
                 format!(
-                    "the file is larger than {}, the most that is read of one",
+                    "the file is larger than {}, the size limit for one file",
                     most()
                 ),
                 "split the file",
@@ -253,7 +253,7 @@ impl Scan<'_> {
                 IssueKind::InvalidYaml,
                 first.line,
                 "sops",
-                "the name says that the file is encrypted, and it has no sops block",
+                "the file name marks it as encrypted, but it has no sops block",
                 "encrypt the file with sops, or give it another name",
             );
         }
@@ -301,7 +301,7 @@ impl Scan<'_> {
         None
     }
 
-    /// Keeps the objects of a `List`. Returns the items that are none.
+    /// Keeps the objects of a `List` and returns its other items.
     fn items(
         &mut self,
         document: usize,
@@ -332,7 +332,7 @@ impl Scan<'_> {
         others.collect()
     }
 
-    /// Reports what is no Kubernetes document, alone in its file or beside documents.
+    /// Reports what is not a Kubernetes document, alone in its file or beside documents.
     fn other(&mut self, content: &Content, beside: bool) {
         match content {
             Content::Document(_) | Content::Unnamed { .. } | Content::Empty => {}
@@ -351,7 +351,7 @@ impl Scan<'_> {
         let field = lack.fields.first().copied().unwrap_or_default();
         let problem = match lack.no_text {
             Some(field) => {
-                format!("its {field} is true, false or a number, and must be text")
+                format!("its {field} is true, false or a number, and must be a string")
             }
             None => format!("it lacks {}", listed(&lack.fields)),
         };
@@ -360,7 +360,7 @@ impl Scan<'_> {
                 IssueKind::ImpureManagedFile,
                 lack.line,
                 field,
-                format!("a document of the file is no Kubernetes object: {problem}"),
+                format!("a document of the file is not a Kubernetes object: {problem}"),
                 match lack.no_text {
                     Some(_) => "put quotes around the value",
                     None => "move it to a file outside of the folder",
@@ -369,14 +369,14 @@ impl Scan<'_> {
         }
         let repair = match lack.no_text {
             Some(_) => "put quotes around the value",
-            None => "add what is missing",
+            None => "add the missing fields",
         };
         let remedy = self.or_ignore_it(repair);
         self.issue_of_field(
             IssueKind::NonKrmYaml,
             lack.line,
             field,
-            format!("the file is YAML and no Kubernetes object: {problem}"),
+            format!("the file is YAML but not a Kubernetes object: {problem}"),
             remedy,
         );
     }
@@ -395,7 +395,7 @@ impl Scan<'_> {
     }
 }
 
-/// Says how large a file may be.
+/// Formats the file size limit.
 pub(crate) fn most() -> String {
     format!("{} MiB", LARGEST_FILE >> 20)
 }
@@ -413,7 +413,7 @@ fn read_documents(text: &str) -> Result<Vec<Reading>, yaml::SyntaxError> {
     yaml::read_with(text, &NOTED)
 }
 
-/// Whether a text that cannot be parsed, or has not been yet, may hold objects.
+/// Whether a string that cannot be parsed, or has not been yet, may hold objects.
 fn mentions_objects(text: &str) -> bool {
     text.contains("kind") && text.contains("metadata")
 }

@@ -1,14 +1,14 @@
-//! Texts that many documents have in common, held once.
+//! Interning of strings that many documents share.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// Texts that were met, each once.
+/// A set of interned strings.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Texts(HashSet<Arc<str>>);
 
 impl Texts {
-    /// Replaces a text by the one that was met before, where it was.
+    /// Replaces a string with its interned copy, if there is one.
     pub(crate) fn share(&mut self, text: &mut Arc<str>) {
         match self.0.get(text) {
             Some(met) => *text = Arc::clone(met),
@@ -16,12 +16,12 @@ impl Texts {
         }
     }
 
-    /// Says whether a text was met and is not forgotten.
+    /// Whether a string is interned.
     pub(crate) fn contains(&self, text: &str) -> bool {
         self.0.contains(text)
     }
 
-    /// Forgets the texts that nothing else holds.
+    /// Drops the strings that have no other reference.
     pub(crate) fn sweep(&mut self) {
         self.0.retain(|text| Arc::strong_count(text) > 1);
     }

@@ -1,7 +1,7 @@
-//! One pattern against one text, byte by byte, as Git's own matcher sees them.
+//! Bytewise glob matching, compatible with Git.
 //!
-//! A pattern is compiled to steps, and all positions in the pattern that a text can have reached are followed at
-//! once. So no pattern takes more than its length for each byte of the text.
+//! A pattern is compiled to steps and simulated as an NFA, so matching costs at most the pattern's length for each
+//! input byte.
 
 /// A compiled pattern.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,13 +28,13 @@ enum Step {
     Maybe,
     /// Bytes up to and including some slash.
     Through,
-    /// Nothing gets past this: Git finds a fault here and gives up.
+    /// Never matches: Git rejects the pattern here.
     Never,
 }
 
 impl Glob {
-    /// Compiles a pattern. What stands before the first wildcard is taken off first, as Git does, so a stretch of
-    /// stars right behind it counts as standing at the beginning.
+    /// Compiles a pattern. As in Git, the literal prefix is split off first, so a run of stars right after it counts as
+    /// leading.
     pub(super) fn new(pattern: &str) -> Self {
         let bytes = pattern.as_bytes();
         let wild = bytes.iter().position(|byte| b"*?[\\".contains(byte));
@@ -45,7 +45,7 @@ impl Glob {
         }
     }
 
-    /// Says whether the whole text matches.
+    /// Whether the whole text matches.
     pub(super) fn matches(&self, text: &str) -> bool {
         let Some(rest) = text.as_bytes().strip_prefix(self.prefix.as_slice()) else {
             return false;

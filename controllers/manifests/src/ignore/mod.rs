@@ -1,12 +1,11 @@
-//! What a `.gittargetignore` hides from the mirror (SC-2, SC-5, SC-6, SC-16, SC-17).
+//! `.gittargetignore` rules, which exclude paths from the mirror.
 //!
-//! The syntax and the meaning are those of a `.gitignore` at the root of the folder: the last pattern that
-//! matches decides, `!` brings back, and what lies below a hidden folder stays hidden. The matcher is our own,
-//! because none of the usual ones answers as Git does for every pattern (braces, classes, stretches of stars);
-//! it is compared with the real `git check-ignore`. Which names are recognised whatever the patterns say (SC-4)
-//! is up to the caller, and so is reading the file.
+//! Syntax and semantics are those of a `.gitignore` at the folder's root: the last matching pattern wins, `!`
+//! re-includes, and everything below an ignored directory stays ignored. We have our own matcher because the common
+//! ones differ from Git on braces, character classes and runs of stars; it is tested against `git check-ignore`. The
+//! caller reads the file and handles the names that cannot be ignored.
 //!
-//! Reading order: [`IgnoreRules`], then `glob`, one pattern and one text.
+//! Start with [`IgnoreRules`]; `glob` matches a single pattern.
 
 mod glob;
 #[cfg(test)]
@@ -29,7 +28,7 @@ struct Rule {
     text: String,
     negated: bool,
     only_folders: bool,
-    /// Whether the pattern speaks of the whole path, not of the last part only.
+    /// Whether the pattern matches the whole path rather than the last segment.
     whole_path: bool,
     glob: Glob,
 }
@@ -37,18 +36,18 @@ struct Rule {
 /// The pattern that hides a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HiddenBy<'a> {
-    /// The line of the pattern, counted from 1.
+    /// The line of the pattern (1-based).
     pub line: u32,
-    /// The pattern as it was written.
+    /// The pattern as written.
     pub pattern: &'a str,
 }
 
 /// A pattern that makes the whole file invalid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// The line, counted from 1.
+    /// The line (1-based).
     pub line: u32,
-    /// The pattern as it was written.
+    /// The pattern as written.
     pub pattern: String,
     /// What is wrong, and what to write instead.
     pub message: String,
@@ -65,7 +64,7 @@ impl fmt::Display for Problem {
 }
 
 impl IgnoreRules {
-    /// Reads the text of a `.gittargetignore`. A pattern that Git could never match is no fault: it hides nothing.
+    /// Parses a `.gittargetignore`. A pattern that Git could never match is accepted and ignores nothing.
     ///
     /// # Errors
     /// Returns every pattern that would hide the whole folder, or all YAML of it.
@@ -95,7 +94,7 @@ impl IgnoreRules {
         }
     }
 
-    /// Says whether the path, relative to the folder, is hidden by itself or by a folder above it.
+    /// Whether the path, relative to the folder, is hidden by itself or by a folder above it.
     pub fn is_ignored(&self, below: &str, is_folder: bool) -> bool {
         self.hidden_by(below, is_folder).is_some()
     }
@@ -114,7 +113,7 @@ impl IgnoreRules {
             .find_map(|(path, is_folder)| self.decide(path, is_folder))
     }
 
-    /// Judges one path as if it stood alone: the last pattern that matches decides.
+    /// Matches one path without regard to its parents: the last matching pattern wins.
     fn decide(&self, path: &str, is_folder: bool) -> Option<HiddenBy<'_>> {
         let rule = self
             .rules
@@ -159,14 +158,14 @@ impl Rule {
         self.glob.matches(path.rsplit('/').next().unwrap_or(path))
     }
 
-    /// Says what is wrong with a pattern that leaves nothing to mirror (SC-16). Such a pattern is judged alone:
-    /// what later ones would bring back depends on names that nobody has seen yet.
+    /// Returns an error message for a pattern that leaves nothing to mirror. Later patterns are not considered, because
+    /// what they re-include depends on future file names.
     fn catastrophe(&self) -> Option<&'static str> {
         if self.negated {
             return None;
         }
         if self.text.trim_matches('/').is_empty() {
-            return Some("names the whole folder; write what is to be hidden");
+            return Some("matches the whole folder; list only the paths to ignore");
         }
         let hides = |end: &str| {
             PROBES.iter().all(|probe| {
@@ -178,14 +177,14 @@ impl Rule {
             })
         };
         if hides("") {
-            return Some("hides everything in the folder; write what is to be hidden");
+            return Some("hides everything in the folder; list only the paths to ignore");
         }
         (hides(".yaml") || hides(".yml"))
-            .then_some("hides every YAML file of the folder; write which ones are to be hidden")
+            .then_some("hides every YAML file of the folder; list only the files to ignore")
     }
 }
 
-/// Returns the pattern that means one path of the folder and no other.
+/// Returns a pattern that matches exactly one path of the folder.
 pub fn pattern_of(below: &str) -> String {
     let mut pattern = String::with_capacity(below.len() + 1);
     pattern.push('/');

@@ -1,12 +1,12 @@
-//! The path that a document gets when nothing else decides (PL-4).
+//! The built-in path of a new document, used when no other rule applies.
 
 use model::ResourceId;
 
 use super::segment::{file_name, folder_name, value};
 use super::variable::{CLUSTER_SCOPE, suffix};
 
-/// Returns the parts of `{namespace}/{group}/{resource}/{name}` with their suffix, without the group for core
-/// types and with a folder that no namespace can be called for objects of the cluster.
+/// Returns the segments of `{namespace}/{group}/{resource}/{name}` with the suffix. Core types have no group, and
+/// cluster-scoped objects use a directory name that no namespace can have.
 pub(crate) fn parts(id: &ResourceId, sensitive: bool) -> Vec<String> {
     let namespace = id
         .namespace

@@ -1,4 +1,4 @@
-//! What a target declares about placement, and what is wrong with it (PL-3, PL-12 to PL-14).
+//! A target's placement configuration and its validation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::template::Template;
 use super::type_key::TypeKey;
 
-/// The declared placement of a target. The one without any declaration leaves every choice to the folder.
+/// A target's `spec.placement`. If nothing is configured, the folder's layout decides.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
     by_type: BTreeMap<TypeKey, Template>,
@@ -17,7 +17,7 @@ pub struct Placement {
     use_kustomize: Option<bool>,
 }
 
-/// One fault of a declaration.
+/// A validation error in `spec.placement`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Problem {
     /// The field, such as `spec.placement.byType[apps/v1/deployments]`.
@@ -33,10 +33,10 @@ impl fmt::Display for Problem {
 }
 
 impl Placement {
-    /// Reads the fields of `spec.placement` and judges them against the types that hold secrets.
+    /// Parses `spec.placement` and validates it against the sensitive types.
     ///
     /// # Errors
-    /// Returns every fault, with the field that it stands in.
+    /// Returns every error, with its field.
     pub fn read<'a>(
         by_type: impl IntoIterator<Item = (&'a str, &'a str)>,
         default: Option<&str>,
@@ -81,7 +81,7 @@ impl Placement {
         self.default.as_ref()
     }
 
-    /// Says whether a kustomization is made where none governs a new document; `None` is not said.
+    /// Whether to create a kustomization when none governs a new document; `None` if unset.
     pub fn use_kustomize(&self) -> Option<bool> {
         self.use_kustomize
     }
@@ -90,7 +90,7 @@ impl Placement {
 struct Reading<'a> {
     sensitivity: &'a Sensitivity,
     problems: Vec<Problem>,
-    /// The types that have a route of their own, good or bad.
+    /// The types that have their own template, valid or not.
     routed: BTreeSet<TypeId>,
 }
 
@@ -123,7 +123,9 @@ impl Reading<'_> {
                     continue;
                 }
                 let message = format!(
-                    "{template:?} can give one file to several objects, and {id}, which is sensitive, has no route of its own; add spec.placement.byType[{}] with {{namespace}} and {{name}}, or write a path with {{namespace}}, {{group}}, {{resource}} and {{name}}",
+                    "{template:?} can give one file to several objects, and {id}, which is sensitive, has no \
+                     template of its own; add spec.placement.byType[{}] with {{namespace}} and {{name}}, or \
+                     write a path with {{namespace}}, {{group}}, {{resource}} and {{name}}",
                     example_key(&id)
                 );
                 self.note(field, message);
@@ -152,7 +154,7 @@ impl Reading<'_> {
     }
 }
 
-/// Words the key of a type whose version is not known.
+/// Formats the key of a type whose version is not known.
 fn example_key(id: &TypeId) -> String {
     if id.group.is_empty() {
         format!("v1/{}", id.resource)

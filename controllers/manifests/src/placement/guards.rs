@@ -1,4 +1,4 @@
-//! Who may have a path when a new document meets a file or other new documents there (SE-2, PL-15, PL-16).
+//! Resolves conflicts between a new document and an existing file or other new documents at the same path.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use model::{RepoPath, ResourceId};
 
 use super::unplaced::Unplaced;
 
-/// What stands at a path before the batch.
+/// The content of a path before the batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Occupant {
     /// Nothing.
@@ -18,11 +18,11 @@ pub enum Occupant {
     },
     /// An encrypted file.
     Encrypted,
-    /// Something that no document can be written to, and what it is.
+    /// An entry that cannot be written to, with a description.
     Blocked(&'static str),
 }
 
-/// The answer to the new documents of one path.
+/// The decision on the new documents for one path.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Admission {
     /// The objects that get the path, in the order of their documents.
@@ -34,8 +34,8 @@ pub struct Admission {
 /// The new documents that want each path; the value says whether the object is sensitive.
 pub type NewDocuments = BTreeMap<RepoPath, BTreeMap<ResourceId, bool>>;
 
-/// Decides about all new documents of a batch. Besides what [`admit`] says about each path, a path is refused
-/// where one above it becomes a file in the same batch.
+/// Admits or refuses all new documents of a batch. In addition to the rules of [`admit`], a path is refused if one of
+/// its parents becomes a file in the same batch.
 pub fn admit_all(
     newcomers: &NewDocuments,
     standing: impl Fn(&RepoPath) -> Occupant,
@@ -50,7 +50,7 @@ pub fn admit_all(
             .filter_map(|folder| admissions.get(folder.as_repo_path()?))
             .any(|admission| !admission.admitted.is_empty());
         let standing = if is_below_a_file {
-            Occupant::Blocked("a part of it becomes a file")
+            Occupant::Blocked("one of its parent directories is being created as a file")
         } else {
             standing(path)
         };
@@ -59,8 +59,8 @@ pub fn admit_all(
     admissions
 }
 
-/// Decides about all new documents of one path at once; the value says whether the object is sensitive. The
-/// order is that of the identities, so that the order of arrival changes nothing (PL-15).
+/// Admits or refuses all new documents for one path; the map's value is whether the object is sensitive. They are
+/// processed by identity, so arrival order does not matter.
 pub fn admit(
     path: &RepoPath,
     standing: Occupant,

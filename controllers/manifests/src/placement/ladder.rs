@@ -1,4 +1,4 @@
-//! The choice of a path: the first rung that has one decides (PL-1).
+//! Chooses the path of a new document: the first rule that applies wins.
 
 use model::{FolderPath, RepoPath};
 
@@ -9,12 +9,12 @@ use super::variable::suffix;
 use super::{Placement, TypeKey, builtin};
 use crate::plan::PlacementSource;
 
-/// Where a placement looks, beside the object.
+/// The folder context of a placement.
 #[derive(Clone, Copy)]
 pub struct Site<'a> {
     /// The folder that is written.
     pub folder: &'a FolderPath,
-    /// The one kustomization that governs the whole folder, if there is exactly one (PL-6).
+    /// The one kustomization that governs the whole folder, if there is exactly one.
     pub root: Option<RenderRoot<'a>>,
 }
 
@@ -23,27 +23,27 @@ pub struct Site<'a> {
 pub struct RenderRoot<'a> {
     /// The folder.
     pub folder: &'a FolderPath,
-    /// Says whether a path is taken, by a file or by an object of the batch that was placed before.
+    /// Whether a path is taken, by a file or by an object of the batch that was placed before.
     pub taken: &'a dyn Fn(&RepoPath) -> bool,
 }
 
-/// The place of a new document.
+/// The path chosen for a new document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placed {
     /// The file, from the root of the repository.
     pub path: RepoPath,
-    /// The rung that chose it.
+    /// The rule that chose it.
     pub source: PlacementSource,
     /// The template, where one was declared.
     pub template: Option<Template>,
 }
 
 impl Placement {
-    /// Chooses the path of a new document. A template that gives no legal path is a refusal, never a reason to
-    /// try the next rung (PL-19).
+    /// Chooses the path of a new document. A template that yields an invalid path is a refusal; the next rule is not
+    /// tried.
     ///
     /// # Errors
-    /// Returns why the object has no place.
+    /// Returns why the object cannot be placed.
     pub fn place(&self, subject: Subject<'_>, site: Site<'_>) -> Result<Placed, Unplaced> {
         let key = TypeKey::of(subject.served);
         if let Some(template) = self.template_of(&key) {
@@ -100,8 +100,8 @@ fn declared(
     Ok(path)
 }
 
-/// Takes the first free name beside the kustomization: the object's own, then ones that say more of it, since
-/// objects of different kinds often share a name (PL-5).
+/// Takes the first free name next to the kustomization: the object's name, then more qualified ones, since objects of
+/// different kinds often share a name.
 fn beside(root: RenderRoot<'_>, subject: Subject<'_>) -> Result<RepoPath, Unplaced> {
     let id = subject.id;
     let mut names = vec![id.name.to_string()];
@@ -129,12 +129,12 @@ fn beside(root: RenderRoot<'_>, subject: Subject<'_>) -> Result<RepoPath, Unplac
     }
     Err(Unplaced::InvalidPath {
         path: first.map_or_else(|| root.folder.to_string(), |path| path.to_string()),
-        problem: "this name and every longer one beside the kustomization is taken".to_owned(),
+        problem: "all candidate file names next to the kustomization are taken".to_owned(),
         field: None,
     })
 }
 
-/// Makes a path of its parts and checks it once more: inside the folder, and something every file system holds.
+/// Joins the segments and checks that the path is inside the folder and portable.
 fn checked(
     folder: &FolderPath,
     parts: &[String],
@@ -152,7 +152,7 @@ fn checked(
     if let Some(long) = parts.iter().find(|part| part.len() > MAX_BYTES) {
         let start: String = long.chars().take(20).collect();
         return Err(invalid(format!(
-            "the part that begins with {start:?} has {} bytes, and common file systems hold {MAX_BYTES}",
+            "the path segment that begins with {start:?} has {} bytes, and common file systems allow {MAX_BYTES}",
             long.len()
         )));
     }

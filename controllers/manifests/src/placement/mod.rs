@@ -1,17 +1,15 @@
-//! Where the document of a new object goes.
+//! Chooses the file for a new object's document.
 //!
-//! [`Placement`] is what a target declares about it: one [`Template`] for each type, and one for the rest. For
-//! an object without a document, [`Placement::place`] walks the ladder (declared for the type, declared for all,
-//! beside the folder's one kustomization, built in) and answers with a path or says why there is none;
-//! [`guards`] then says which of the objects that meet at one path may have it. Where other objects of the type
-//! live is never looked at (PL-2), and nothing here reads a folder, registers a file or writes one.
+//! [`Placement`] is a target's configuration: a [`Template`] per type and a default. [`Placement::place`] tries the
+//! type's template, the default template, a file next to the folder's only kustomization, then the built-in path, and
+//! returns a path or a refusal. [`guards`] then resolves conflicts at that path. The location of other objects of the
+//! type is never considered, and nothing here reads, registers or writes files.
 //!
-//! Two paths that differ in the case of their letters are two paths, as they are for Git; only what no file on
-//! some system can be called is escaped (D26).
+//! Paths are case-sensitive, as in Git. Only names that some file system forbids are escaped.
 //!
-//! Reading order: [`declared`] is the configuration and its validation, [`template`] the language with its
-//! [`variable`]s and `parse`r, [`ladder`] the choice, `builtin` its last rung, [`segment`](mod@segment) the
-//! escaping, [`guards`] the admission to a path, [`unplaced`] the reasons for a refusal.
+//! Reading order: [`declared`] (configuration), [`template`] with [`variable`] and `parse` (the template language),
+//! [`ladder`] (rule order), `builtin` (the fallback path), [`segment`](mod@segment) (escaping), [`guards`] (conflicts),
+//! [`unplaced`] (refusal reasons).
 
 mod builtin;
 mod declared;

@@ -1,4 +1,4 @@
-//! Reading a template: every fault is found at once, and each says what to write instead (PL-7 to PL-13).
+//! The template parser. It reports all errors at once, each with a remedy.
 
 use model::RepoPath;
 use model::sanitize::is_bookkeeping_label;
@@ -8,36 +8,36 @@ use super::segment::is_reserved;
 use super::template::Piece;
 use super::variable::{PLAIN, Variable};
 
-/// A fault of a template.
+/// A template validation error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TemplateError {
-    /// Nothing is written.
+    /// The template is empty.
     #[error(
         "the template is empty; remove the field, or write a path such as {{namespace}}/{{name}}.yaml"
     )]
     Empty,
-    /// The path would begin at the root of the file system.
+    /// The path is absolute.
     #[error("the path begins with a slash; write it relative to spec.path, without the slash")]
     Absolute,
-    /// The path would go up or stay.
+    /// A segment is `.` or `..`.
     #[error(
-        "the part {part:?} would leave or repeat a folder; write a path below spec.path without it"
+        "the path segment {part:?} is not allowed; write a path below spec.path without it"
     )]
     Step {
-        /// The part.
+        /// The segment.
         part: String,
     },
     /// Two slashes in a row.
     #[error(
-        "two slashes follow each other; write one, since an empty variable drops its part by itself"
+        "the path has two consecutive slashes; write one, since empty segments are dropped automatically"
     )]
     EmptyPart,
-    /// A part that no repository may hold.
+    /// A segment is not allowed in a repository.
     #[error(
         "no file or folder of a repository may be called {part:?}: {rule}; choose another name"
     )]
     IllegalPart {
-        /// The part.
+        /// The segment.
         part: String,
         /// The rule that it breaks.
         rule: &'static str,
@@ -47,17 +47,17 @@ pub enum TemplateError {
         "the path does not end in .yaml, .yml or {{sensitiveSuffix}}; add one of them at its end"
     )]
     Extension,
-    /// The file would have another meaning to the folder.
+    /// The file name is reserved.
     #[error(
-        "a file called {name:?} has a meaning of its own and cannot hold documents; put a name before it"
+        "the file name {name:?} is reserved and cannot be used for manifests; add a prefix to it"
     )]
     ReservedName {
         /// The name.
         name: String,
     },
-    /// A brace without its partner.
+    /// An unmatched brace.
     #[error(
-        "a brace has no partner in {near:?}; variables are written {{name}}, and a brace cannot stand for itself"
+        "unmatched brace in {near:?}; variables are written {{name}}, and literal braces are not supported"
     )]
     Brace {
         /// The text from the brace on.
@@ -66,12 +66,12 @@ pub enum TemplateError {
     /// No such variable.
     #[error("{{{name}}} is not a variable; {hint}")]
     UnknownVariable {
-        /// What stands between the braces.
+        /// The text between the braces.
         name: String,
         /// What to write instead.
         hint: String,
     },
-    /// A fallback where nothing can be absent.
+    /// A fallback on a variable that always has a value.
     #[error(
         "{{{name}}} takes no fallback, because only a namespace or a label can be absent; write {{{name}}} without the bar"
     )]
@@ -79,9 +79,10 @@ pub enum TemplateError {
         /// The variable.
         name: String,
     },
-    /// A fallback that is no part of a path.
+    /// A fallback that is not a valid path segment.
     #[error(
-        "the fallback {fallback:?} of {{{name}}} is not at most 63 of A-Z a-z 0-9 . _ - or is '.' or '..'; choose another"
+        "the fallback {fallback:?} of {{{name}}} must be at most 63 characters of A-Z a-z 0-9 . _ - and not \
+         '.' or '..'; choose another"
     )]
     Fallback {
         /// The variable.
@@ -89,9 +90,9 @@ pub enum TemplateError {
         /// The fallback.
         fallback: String,
     },
-    /// A label that no object can carry.
+    /// An invalid label key.
     #[error(
-        "{key:?} is not the key of a label; write {{label:KEY}} with a key such as app.kubernetes.io/instance"
+        "{key:?} is not a valid label key; write {{label:KEY}} with a key such as app.kubernetes.io/instance"
     )]
     LabelKey {
         /// The key.
@@ -99,7 +100,8 @@ pub enum TemplateError {
     },
     /// A label that never reaches Git.
     #[error(
-        "the label {key} is a controller's bookkeeping and is taken out before a document is written, so every object would get the fallback; use another label"
+        "the label {key} is a controller's bookkeeping and is removed before a document is written, so every \
+         object would get the fallback; use another label"
     )]
     StrippedLabel {
         /// The key.
@@ -164,7 +166,7 @@ impl Reader {
         }
     }
 
-    /// Notes a fault; its place counts as text, so that it does not look like an empty part as well.
+    /// Notes a problem; its place counts as text, so that it does not look like an empty part as well.
     fn fault(&mut self, error: TemplateError) {
         self.errors.push(error);
         self.push(Piece::Literal("_".to_owned()));
@@ -217,7 +219,7 @@ impl Reader {
     }
 }
 
-/// Finds what is wrong with the text of a segment that stands for itself.
+/// Finds what is wrong with the text of a segment that represents itself.
 fn literal_error(pieces: &[Piece]) -> Option<TemplateError> {
     let illegal = |part: &str| {
         let rule = RepoPath::new(part).err()?.rule;
@@ -237,7 +239,7 @@ fn literal_error(pieces: &[Piece]) -> Option<TemplateError> {
     }
 }
 
-/// Reads what stands between two braces.
+/// Parses the text between two braces.
 fn variable(text: &str) -> Result<Variable, TemplateError> {
     let (name, fallback) = match text.split_once('|') {
         Some((name, fallback)) => (name, Some(fallback)),
@@ -292,7 +294,7 @@ fn hint(name: &str) -> String {
         return "annotations cannot be used in a path; use a label with {label:KEY}".to_owned();
     }
     if name == "namespaceOrCluster" {
-        return "write {namespace}, which is _cluster for an object of the cluster".to_owned();
+        return "write {namespace}, which is _cluster for a cluster-scoped object".to_owned();
     }
     let meant = PLAIN
         .iter()

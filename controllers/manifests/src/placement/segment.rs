@@ -1,4 +1,4 @@
-//! Values as parts of a path that every file system can hold (PL-10, D26).
+//! Escapes values into portable path segments.
 
 /// Names that Windows keeps for devices, whatever the extension.
 const DEVICES: [&str; 22] = [
@@ -20,8 +20,7 @@ const ENCRYPTED: [&str; 2] = [".sops.yaml", ".sops.yml"];
 /// The longest name that common file systems hold, in bytes.
 pub(crate) const MAX_BYTES: usize = 255;
 
-/// Escapes what can stand nowhere in a part of a path, as percent and two hex digits. Two values never become
-/// the same text.
+/// Percent-encodes characters that a path segment cannot contain. Distinct values stay distinct.
 pub(crate) fn value(value: &str) -> String {
     escape_where(value, |c| c.is_control() || "/\\%<>:\"|?*".contains(c))
 }
@@ -31,7 +30,7 @@ pub(crate) fn literal(text: &str) -> String {
     escape_where(text, |c| "<>:\"|?*".contains(c))
 }
 
-/// Finishes the name of a folder: no device and no dot or blank at its end, which Windows drops.
+/// Escapes a directory name that is a Windows device name or ends in a dot or space, which Windows drops.
 pub(crate) fn folder_name(text: &str) -> String {
     let mut out = without_device(text);
     if let Some(last) = out.chars().last().filter(|c| ". ".contains(*c)) {
@@ -41,8 +40,8 @@ pub(crate) fn folder_name(text: &str) -> String {
     out
 }
 
-/// Finishes the name of a file. A name that the folder would take for something else than a plain (or sealed)
-/// document is escaped: an object may well be called `kustomization`, or `x.sops`.
+/// Escapes a file name that would otherwise have a special role in the folder: an object may be called `kustomization`
+/// or `x.sops`.
 pub(crate) fn file_name(text: &str, sensitive: bool) -> String {
     let out = without_device(text);
     if is_reserved(&out) {
@@ -58,14 +57,14 @@ pub(crate) fn file_name(text: &str, sensitive: bool) -> String {
     }
 }
 
-/// Says whether the folder gives a file of this name another meaning than that of a document.
+/// Whether a file name has a special role in the folder.
 pub(crate) fn is_reserved(name: &str) -> bool {
     RESERVED
         .iter()
         .any(|reserved| name.eq_ignore_ascii_case(reserved))
 }
 
-/// Says whether a file of this name is expected to be encrypted.
+/// Whether a file of this name is expected to be encrypted.
 pub(crate) fn is_encrypted_name(name: &str) -> bool {
     ENCRYPTED.iter().any(|end| has_end(name, end))
 }

@@ -1,4 +1,4 @@
-//! A template: the path of a document with places for what the object says.
+//! Path templates, with variables that are filled in from the object.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use super::parse::{self, TemplateError};
 use super::segment;
 use super::variable::Variable;
 
-/// A path template that was found to be sound: relative, without parent steps, the name of a YAML file.
+/// A validated path template: relative, without `..`, and naming a YAML file.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Template {
@@ -18,14 +18,14 @@ pub struct Template {
     segments: Vec<Vec<Piece>>,
 }
 
-/// A stretch of a segment.
+/// A piece of a path segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Piece {
     Literal(String),
     Variable(Variable),
 }
 
-/// What a placement looks at: an object's type, identity and labels, never its content.
+/// The input of a placement: an object's type, identity and labels, never its content.
 #[derive(Debug, Clone, Copy)]
 pub struct Subject<'a> {
     /// The type in the version that the object was read in.
@@ -37,7 +37,7 @@ pub struct Subject<'a> {
 }
 
 impl<'a> Subject<'a> {
-    /// Takes what an object's place depends on; `value` is the object's own.
+    /// Extracts the placement input from an object and its `value`.
     pub fn of(object: &'a DesiredObject, value: &'a Map<String, Value>) -> Self {
         let metadata = value.get("metadata");
         Self {
@@ -63,12 +63,12 @@ impl Template {
         })
     }
 
-    /// Returns the template as it was written.
+    /// Returns the template as written.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Returns the parts of the path for an object. A part that is empty as a whole is left out (PL-11).
+    /// Returns the path segments for an object, without empty ones.
     pub(super) fn render(&self, subject: Subject<'_>) -> Vec<String> {
         let mut parts: Vec<String> = Vec::new();
         for segment in &self.segments {
@@ -92,7 +92,7 @@ impl Template {
         parts
     }
 
-    /// Says whether the template's own text gives every file the name of an encrypted one.
+    /// Whether the template's own text gives every file the name of an encrypted one.
     pub(super) fn names_encrypted_files(&self) -> bool {
         match self.segments.last().and_then(|segment| segment.last()) {
             Some(Piece::Literal(end)) => segment::is_encrypted_name(end),
@@ -100,13 +100,13 @@ impl Template {
         }
     }
 
-    /// Says whether two objects of one type never meet on a path. A label is no identity (PL-14).
+    /// Whether objects of one type always get distinct paths. Labels do not count, since they are not unique.
     pub(super) fn distinguishes_objects(&self) -> bool {
         self.has(|variable| *variable == Variable::Name)
             && self.has(|variable| matches!(variable, Variable::Namespace { .. }))
     }
 
-    /// Says whether two objects of any types never meet on a path.
+    /// Whether objects of any types always get distinct paths.
     pub(super) fn distinguishes_types(&self) -> bool {
         let resource = |variable: &Variable| {
             matches!(

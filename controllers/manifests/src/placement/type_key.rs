@@ -1,4 +1,4 @@
-//! The exact type that a template is declared for (PL-3).
+//! The keys of `spec.placement.byType`.
 
 use std::fmt;
 

@@ -1,11 +1,11 @@
-//! Why a new document has no place, each with the reason that placements are counted by (RF-4).
+//! Reasons why a new document cannot be placed, and their metric labels.
 
 use model::{Actor, Location, Refusal, RefusalCode, RefusalScope, RepoPath, ResourceId};
 
-/// The reason for which a new document is not written. The rest of its batch is.
+/// Why a new document is not written. The rest of its batch is unaffected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unplaced {
-    /// No file can have the path.
+    /// The path is invalid.
     #[error("the path {path} cannot be written: {problem}")]
     InvalidPath {
         /// The path as far as it could be made, from the root of the repository.
@@ -24,13 +24,13 @@ pub enum Unplaced {
         field: String,
     },
     /// A sensitive object would join a file.
-    #[error("the file {path} is taken, and a sensitive object never joins one")]
+    #[error("the file {path} already exists, and a sensitive object is never appended to a file")]
     SensitiveAppend {
         /// The file.
         path: RepoPath,
     },
     /// A plain object would join an encrypted file.
-    #[error("the file {path} is an encrypted one, and a plain document never joins it")]
+    #[error("the file {path} is encrypted, and a plaintext document cannot be appended to it")]
     PlaintextOntoEncrypted {
         /// The file.
         path: RepoPath,
@@ -63,7 +63,7 @@ impl Unplaced {
         }
     }
 
-    /// Words the refusal of an object.
+    /// Formats the refusal of an object.
     pub fn refusal(&self, id: &ResourceId) -> Refusal {
         let path = match self {
             Self::InvalidPath { path, .. } => RepoPath::new(path.as_str()).ok(),
@@ -84,7 +84,7 @@ impl Unplaced {
                 field: None,
             }),
             actor: Actor::Platform,
-            message: format!("{id} has no place: {self}"),
+            message: format!("cannot choose a file for {id}: {self}"),
             remedy: self.remedy(),
         }
     }

@@ -1,4 +1,4 @@
-//! What a template can say about an object (PL-7 to PL-9).
+//! The variables of a path template.
 
 use std::borrow::Cow;
 
@@ -7,9 +7,9 @@ use serde_json::Value;
 use super::segment;
 use super::template::Subject;
 
-/// Stands for the namespace of an object of the cluster; no namespace can have this name.
+/// The namespace segment of a cluster-scoped object; no namespace can have this name.
 pub(super) const CLUSTER_SCOPE: &str = "_cluster";
-/// Stands for a label that an object lacks; no label value can begin like this.
+/// The value of a missing label; no label value can begin with an underscore.
 const UNLABELED: &str = "_unlabeled";
 
 /// The variables that take no key and no fallback, for messages.

@@ -1,5 +1,5 @@
-//! Objects that builds make of no document of the folder: they go by the entry of their generator or by a patch, and
-//! come back when the patch goes (A11, A13).
+//! Built objects that have no document in the folder. They are removed by deleting their generator entry or adding a
+//! delete patch, and restored by removing that patch.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::kustomize::{Render, Rendered};
 use crate::yaml;
 
 impl Planner<'_, '_> {
-    /// Brings back what patches of ours keep out of builds, and gives a place to every other new object.
+    /// Restores objects that our delete patches exclude from builds, and places all other new objects.
     pub(super) fn restore_absent(&mut self) -> Result<(), ReadError> {
         for (id, object) in std::mem::take(&mut self.absent) {
             let decision = match self.restore(&id, &object)? {
@@ -35,7 +35,7 @@ impl Planner<'_, '_> {
         Ok(())
     }
 
-    /// Takes out the patches that keep an object out of builds; nothing where there is none (DP-3).
+    /// Removes the patches that exclude an object from builds; `None` if there are none.
     fn restore(
         &mut self,
         id: &ResourceId,
@@ -75,7 +75,7 @@ impl Planner<'_, '_> {
         Ok(restored.map(|path| Decision::Edited { path }))
     }
 
-    /// Goes on with files that make an object again, and changes what they make of it where it is another one now.
+    /// Adopts the files that restore an object, and updates its rendered form if the live object differs.
     fn bring_back(
         &mut self,
         id: &ResourceId,
@@ -96,7 +96,7 @@ impl Planner<'_, '_> {
             return Ok(Some(Box::new(refuse::not_built(&kustomization))));
         };
         if !differ_in_one(&before, &after, rendered) {
-            let problem = "more than the object would come back".to_owned();
+            let problem = "removing the delete patch would change more than this object".to_owned();
             return Ok(Some(Box::new(refuse::not_verified(
                 &kustomization,
                 problem,
@@ -132,7 +132,7 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// Takes objects out of builds that are made of no document of the folder.
+    /// Removes built objects that have no document in the folder.
     pub(super) fn take_out(
         &mut self,
         ids: &BTreeSet<&ResourceId>,
@@ -189,7 +189,7 @@ impl Planner<'_, '_> {
         Ok(Ok(()))
     }
 
-    /// Takes out the entries of builds that would be for nothing once objects are gone (D55).
+    /// Removes kustomization entries that match nothing once the objects are removed.
     pub(super) fn without_orphans(
         &mut self,
         gone: &BTreeSet<&ResourceId>,
@@ -260,7 +260,7 @@ fn find<'r>(
     })
 }
 
-/// Says whether a build differs from another one in that it makes one more object, and in nothing else.
+/// Whether a build differs from another one in that it makes one more object, and in nothing else.
 fn differ_in_one(before: &Render, after: &Render, more: &Rendered) -> bool {
     let others = after.objects.iter().filter(|object| object.id != more.id);
     let others: Vec<&Rendered> = others.collect();

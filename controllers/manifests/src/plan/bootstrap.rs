@@ -1,4 +1,4 @@
-//! The two files that a first write brings into a folder that did not exist (RP-7, D57).
+//! The two files that the first write adds to a new folder.
 
 use model::FolderPath;
 

@@ -1,8 +1,7 @@
-//! Objects that builds make: what the inputs of the builds have to say, checked by building again.
+//! Plans changes to objects that kustomizations build.
 //!
-//! An object that a build makes is compared with what the build makes of it, and a difference goes to the inputs that
-//! supply it (`kustomize::change`). What is found is tried on the files of the commit before it counts: no other
-//! build may change with it (RV-1, RV-3).
+//! The live object is compared with the rendered one, and differences are written to the inputs that supply them
+//! (`kustomize::change`). The edit is verified by rendering again: no other build may change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,13 +21,13 @@ use crate::kustomize::supplier::supplier;
 use crate::kustomize::{BuildError, Render, Rendered};
 use crate::yaml::{self, FieldPath};
 
-/// Files that hold other bytes, or are gone.
+/// Changed and deleted files.
 pub(super) type Changes = BTreeMap<RepoPath, Option<Vec<u8>>>;
 
-/// What builds shall make of objects, by the folder of the kustomization.
+/// The desired rendered objects, by kustomization directory.
 pub(super) type BuildChanges = BTreeMap<FolderPath, BTreeMap<ResourceId, DesiredChange>>;
 
-/// Changes of inputs that do what they shall.
+/// Verified changes to build inputs.
 pub(super) struct Tried {
     changed: Changes,
     landed: BTreeMap<ResourceId, RepoPath>,
@@ -37,7 +36,7 @@ pub(super) struct Tried {
 }
 
 impl Planner<'_, '_> {
-    /// Compares an object with what builds make of it, and notes what they shall make.
+    /// Compares an object with its rendered forms and records the desired ones.
     pub(super) fn match_made(
         &mut self,
         id: &ResourceId,
@@ -91,7 +90,7 @@ impl Planner<'_, '_> {
         Ok(Decision::Edited { path })
     }
 
-    /// Returns what a build shall make of an object, in the form that the build writes it in.
+    /// Returns the desired rendered form of an object.
     pub(super) fn wanted_of(
         &self,
         rendered: &Rendered,
@@ -105,7 +104,7 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// Returns the file that stands for an object of a build: its document's, or the kustomization's.
+    /// Returns the file that represents an object of a build: its document's, or the kustomization's.
     pub(super) fn path_of(&self, id: &ResourceId, made: &Made) -> RepoPath {
         let document = self.folder.find(id).map(|document| document.path.clone());
         document.unwrap_or_else(|| self.kustomization_of(&made.root))
@@ -143,8 +142,8 @@ impl Planner<'_, '_> {
         })
     }
 
-    /// Finds what the inputs of builds have to say. What cannot be said is decided anew as refused; objects that can
-    /// only land together do, and the others one by one (RV-8).
+    /// Computes the edits to build inputs, and refuses objects for which there is none. Objects that can only be
+    /// written together are; the others are tried one by one.
     pub(super) fn change_builds(&mut self) -> Result<(), ReadError> {
         let ids: BTreeSet<ResourceId> = self
             .build_changes
@@ -180,7 +179,7 @@ impl Planner<'_, '_> {
         Ok(())
     }
 
-    /// Takes other bytes of files as those to go on with.
+    /// Sets the changed file contents that later steps start from.
     pub(super) fn set_changed(&mut self, changed: Changes) {
         for path in self.changed.keys() {
             if !changed.contains_key(path) {
@@ -195,7 +194,7 @@ impl Planner<'_, '_> {
         self.changed = changed;
     }
 
-    /// Decides that nothing is written for an object.
+    /// Records the refusal of an object.
     pub(super) fn refuse(&mut self, id: &ResourceId, mut refusal: Refusal) {
         let name = id.to_string();
         if !refusal.message.contains(&name) {
@@ -206,8 +205,8 @@ impl Planner<'_, '_> {
             .insert(id.clone(), Decision::refused(refusal));
     }
 
-    /// Tries the wishes for some objects. One that a build refuses is refused in all; whatever concerns others is
-    /// answered as the reason why it cannot be tried so.
+    /// Tries the desired changes of some objects. An object that one build refuses is refused in all. A problem that
+    /// concerns other objects is returned as the reason why the attempt failed.
     pub(super) fn try_changes(
         &mut self,
         ids: &BTreeSet<ResourceId>,
@@ -318,7 +317,7 @@ impl Planner<'_, '_> {
             .next()
     }
 
-    /// Refuses changes that another build than those that were asked would show too (A4.3, OV-14).
+    /// Refuses changes that would also affect a build other than the intended ones.
     fn fan_in(
         &mut self,
         ids: &BTreeSet<ResourceId>,
@@ -344,7 +343,7 @@ impl Planner<'_, '_> {
         self.readers_agree(&moved, &tried.changed)
     }
 
-    /// Refuses changes that move what a build makes of an object otherwise than it was asked to.
+    /// Refuses changes that alter a rendered object in an unintended way.
     fn moves(
         &mut self,
         root: &FolderPath,
@@ -385,7 +384,7 @@ impl Planner<'_, '_> {
         Ok(None)
     }
 
-    /// Builds a kustomization on changed files; nothing where that fails.
+    /// Builds a kustomization on changed files; `None` if that fails.
     pub(super) fn render_on(
         &mut self,
         root: &FolderPath,
@@ -395,8 +394,8 @@ impl Planner<'_, '_> {
     }
 }
 
-/// Says whether a build makes of an object what is wanted, but for a namespace where it writes none (NS-5) or the
-/// object can have none (NS-8).
+/// Whether a rendered object is as desired. The namespace is ignored if the build sets none or the object is
+/// cluster-scoped.
 pub(super) fn is_as_wanted(rendered: &Rendered, wanted: &Value) -> bool {
     let value = rendered.node.to_value();
     if yaml::same(&value, wanted) {

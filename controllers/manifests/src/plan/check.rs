@@ -1,4 +1,4 @@
-//! The proof that a file came out as planned, by reading it once more (RV-7).
+//! Verifies an edited file by parsing it again.
 
 use serde_json::Value;
 
@@ -6,8 +6,8 @@ use super::edits::{FileWork, NewText};
 use super::texts::OpenFile;
 use crate::yaml;
 
-/// Says whether the new text holds exactly: every untouched document with its old bytes, every edited one with
-/// the wanted value, none of the removed ones, and the new ones behind them.
+/// Whether the new text has exactly the untouched documents byte for byte, the edited ones with their desired values,
+/// none of the removed ones, and the new ones at the end.
 pub(crate) fn holds(open: &OpenFile, after: &NewText, work: &FileWork) -> bool {
     let before = open.text.as_deref().unwrap_or_default();
     let NewText::Text(after) = after else {

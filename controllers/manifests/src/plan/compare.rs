@@ -1,4 +1,4 @@
-//! A build before and after documents come and go.
+//! Compares a build before and after documents are added or removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,20 +12,20 @@ use crate::folder::AcceptedFolder;
 use crate::kustomize::{Render, Rendered};
 use crate::yaml::FieldPath;
 
-/// What builds make differently.
+/// The expected changes to the builds.
 #[derive(Default)]
 pub(super) struct Expected<'w> {
-    /// Objects that go.
+    /// Removed objects.
     pub(super) gone: BTreeSet<&'w ResourceId>,
-    /// Objects that come, each with all that it says and the file that says it.
+    /// Added objects, each with its content and file.
     pub(super) come: BTreeMap<&'w ResourceId, (Value, &'w RepoPath)>,
-    /// Objects whose document is encrypted, so that nobody knows what it says (SE-6).
+    /// Objects whose document is encrypted and so cannot be checked.
     pub(super) unchecked: BTreeSet<&'w ResourceId>,
     /// Those of them that get a new file, each with that file.
     pub(super) new_encrypted: BTreeMap<&'w ResourceId, (&'w DesiredObject, &'w RepoPath)>,
 }
 
-/// In what a build is not as expected.
+/// An unexpected difference in a build.
 pub(super) struct Problem {
     pub(super) message: String,
     /// The position of an object of the build, and its field.
@@ -43,7 +43,7 @@ impl Expected<'_> {
         )
     }
 
-    /// Says whether a build makes something that goes, or that nobody can read.
+    /// Whether a build renders a removed or encrypted object.
     pub(super) fn concerns(&self, folder: AcceptedFolder<'_>, render: &Render) -> bool {
         let mut objects = render.objects.iter();
         objects.any(|object| {
@@ -57,7 +57,7 @@ impl Expected<'_> {
     }
 }
 
-/// Says in what a build is not as expected.
+/// Returns how a build differs from what is expected.
 pub(super) fn compare(
     folder: AcceptedFolder<'_>,
     before: Option<&Render>,
@@ -94,7 +94,8 @@ pub(super) fn compare(
                     .map_or_else(String::new, |field| format!("{field} of "));
                 return Some(Problem {
                     message: format!(
-                        "{of}{id} would be built otherwise than it is live, by what the kustomization adds or overrides"
+                        "{of}{id} would be built differently from the live object, because of what the \
+                         kustomization adds or overrides"
                     ),
                     at: field.map(|field| (at, field)),
                 });
@@ -131,7 +132,7 @@ pub(super) fn compare(
                 }
             }
             (Some((object, _)), _) | (None, Some((object, _))) => {
-                let message = format!("{} would come, go or move too", object.title());
+                let message = format!("{} would also be added, removed or moved", object.title());
                 return Some(whole(message));
             }
         }

@@ -1,8 +1,8 @@
-//! Defaults that depend on other fields, by name (D27).
+//! Defaults that depend on other fields.
 //!
-//! They cannot be recorded as data, so they stand here, and a test compares each with a real API server. The
-//! recorder leaves them out of its record and fails when it meets one that has no rule here. What they depend on
-//! is read from the live object: the document will hold the same, or is edited until it does.
+//! They cannot be recorded as data, so they are coded here and tested against a real API server. The recorder omits
+//! them, and fails on one that has no rule here. Their inputs are read from the live object, since the document has the
+//! same values or will be edited to.
 
 use model::TypeId;
 use serde_json::{Map, Value, json};
@@ -38,12 +38,12 @@ const DEPENDENT: [(&str, &str); 27] = [
     ("resource.v1.DeviceTaint", "timeAdded"),
 ];
 
-/// Says whether what fills a field depends on other fields, so that it is no matter of the record.
+/// Whether a field's default depends on other fields, and so is not recorded.
 pub fn depends(shape: &str, field: &str) -> bool {
     DEPENDENT.contains(&(shape, field))
 }
 
-/// What the server or a controller puts into a field that is not given.
+/// The value that the server or a controller gives an unset field.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Filled {
     /// Nothing, although the field has a default elsewhere.
@@ -52,13 +52,13 @@ pub(super) enum Filled {
     Value(Value),
     /// A map, of which each missing entry is filled in by itself.
     Entries(Map<String, Value>),
-    /// Whatever it is: nobody else can set it.
+    /// Any value: users cannot set the field.
     Anything,
-    /// Whatever it is, also where something is given: a controller keeps it.
+    /// Any value, even if the field is set: a controller maintains it.
     Kept,
 }
 
-/// What of the whole object the fields of its parts depend on.
+/// The properties of the whole object that nested defaults depend on.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Whole {
     is_pod: bool,
@@ -112,7 +112,7 @@ impl Whole {
         }
     }
 
-    /// Says whether admission adds such an item to a list of a Pod.
+    /// Whether admission adds such an item to a list of a Pod.
     pub(super) fn adds(self, shape: &str, field: &str, item: &Value) -> bool {
         let text = |key: &str| item.get(key).and_then(Value::as_str).unwrap_or_default();
         self.is_pod

@@ -1,4 +1,4 @@
-//! The intents of a batch as one wish for each object.
+//! Reduces a batch of intents to one desired change per object.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use model::{DesiredObject, Namespace, ResourceId, Scope};
 use super::intent::{Intent, RemovalCause};
 use crate::folder::{AcceptedFolder, TypeCatalog};
 
-/// What is to become of one object.
+/// The desired change for one object.
 #[derive(Debug, Clone)]
 pub(crate) enum DesiredChange {
     /// It exists with this content.
@@ -17,11 +17,11 @@ pub(crate) enum DesiredChange {
     Remove(RemovalCause),
 }
 
-/// One wish for each object; an ordered map, so that nothing depends on the order of the intents.
+/// One desired change for each object; an ordered map, so that nothing depends on the order of the intents.
 pub(crate) type DesiredChanges = BTreeMap<ResourceId, DesiredChange>;
 
-/// Collects the wishes that the intents name. An upsert beats a removal of the same object (D53), the last of
-/// several upserts counts, and a removal that was seen beats a sweep.
+/// Collects the changes that the intents name. An upsert overrides a removal of the same object, the last upsert wins,
+/// and an observed removal overrides a sweep.
 pub(crate) fn named(intents: &[Intent]) -> DesiredChanges {
     let mut desired_changes = DesiredChanges::new();
     for intent in intents {
@@ -59,8 +59,8 @@ pub(crate) fn named(intents: &[Intent]) -> DesiredChanges {
     desired_changes
 }
 
-/// Adds the removals of what swept collections lack: every document of the type in the scope that no wish and
-/// no protection names (DL-3). What the catalog does not know has no identity and is never swept (IX-10).
+/// Adds a removal for each document of a swept type and scope that is neither named by a change nor protected.
+/// Documents of unknown kinds have no identity and are never swept.
 pub(crate) fn add_swept(
     desired_changes: &mut DesiredChanges,
     intents: &[Intent],
@@ -110,7 +110,7 @@ pub(crate) fn complete_catalog(
     catalog
 }
 
-/// Returns the namespaces that the batch speaks of; `None` stands for all of them.
+/// Returns the namespaces that the batch speaks of; `None` represents all of them.
 pub(crate) fn source_namespaces(
     desired_changes: &DesiredChanges,
     intents: &[Intent],

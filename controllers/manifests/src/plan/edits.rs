@@ -1,8 +1,7 @@
-//! The actions of a batch on one file, and the text that comes out.
+//! Applies a batch's actions to one file.
 //!
-//! Edits come first, in one pass over the text; then removals; then new documents, ordered by identity. So the
-//! result does not depend on the order in which the wishes came (MD-3). An action that fails is refused by
-//! itself and leaves the others alone (D53).
+//! Edits come first, in one pass, then removals, then new documents ordered by identity, so the result does not depend
+//! on the order of the intents. A failed action is refused without affecting the others.
 
 use std::borrow::{Borrow, Cow};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,14 +17,14 @@ use crate::folder::{Document, ITEMS, Position, list_items};
 use crate::placement::Unplaced;
 use crate::yaml;
 
-/// What is to be done to one file.
+/// The actions on one file.
 #[derive(Default)]
 pub(crate) struct FileWork {
     /// Documents that get another value, by their position.
     pub(crate) edits: BTreeMap<Position, Edit>,
-    /// Documents that go, by their position; builds can make several objects of one.
+    /// Documents to remove, by position; one document can be rendered to several objects.
     pub(crate) removals: BTreeMap<Position, BTreeSet<ResourceId>>,
-    /// Documents that come, in the order of their objects' identities, each once.
+    /// Documents to add, ordered by identity and without duplicates.
     pub(crate) additions: Vec<Addition>,
 }
 
@@ -46,7 +45,7 @@ impl FileWork {
         }
     }
 
-    /// Says whether there is nothing to do.
+    /// Whether there is nothing to do.
     pub(crate) fn is_empty(&self) -> bool {
         self.edits.is_empty() && self.removals.is_empty() && self.additions.is_empty()
     }
@@ -96,7 +95,7 @@ impl FileWork {
     }
 }
 
-/// A document that comes. What it says is read when it is written, so that of many none but one is held in parts.
+/// A document to add. Its content is parsed only when it is written, so that only one is in memory in parsed form.
 #[derive(Clone)]
 pub(crate) struct Addition {
     pub(crate) object: Arc<DesiredObject>,
@@ -115,7 +114,7 @@ impl Addition {
     }
 }
 
-/// A document and what it should say.
+/// A document and its desired content.
 #[derive(Clone)]
 pub(crate) struct Edit {
     pub(crate) id: ResourceId,
@@ -129,12 +128,12 @@ pub(crate) enum NewText {
     Removed,
 }
 
-/// What came of the work on one file.
+/// The result of the actions on one file.
 pub(crate) struct Done {
     pub(crate) text: NewText,
     /// The work without what was refused.
     pub(crate) work: FileWork,
-    /// The objects that could not be served, with the reason.
+    /// The refused objects, with the reason.
     pub(crate) refused: BTreeMap<ResourceId, Refusal>,
 }
 
@@ -304,7 +303,7 @@ fn add(
     text
 }
 
-/// Says whether a file of this text would be read again.
+/// Whether a file with this text is within the size limit.
 fn fits(text: &str) -> bool {
     text.len() as u64 <= LARGEST_FILE
 }

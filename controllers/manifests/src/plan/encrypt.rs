@@ -1,7 +1,7 @@
-//! Sensitive objects: compared with what their document holds, and sealed where it is something else.
+//! Compares sensitive objects with their documents and encrypts those that differ.
 //!
-//! Whatever is here in plaintext goes to `sops` and nowhere else; what comes back are [`EncryptedBytes`], the only
-//! content that a sensitive document can have.
+//! Plaintext is passed only to `sops`, which returns [`EncryptedBytes`], the only content that a sensitive document can
+//! have.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,20 +21,20 @@ use super::sensitive::{self, Token};
 use super::wanted::without_namespace;
 use crate::yaml;
 
-/// For whom a target's sensitive objects are encrypted, and what opens them again.
+/// A target's encryption recipients and keys.
 #[derive(Clone, Default)]
 pub struct Encryption {
-    /// Whom new files are sealed for, unless the repository has a rule of its own.
+    /// The recipients of new files, unless a creation rule in the repository applies.
     pub recipients: BTreeSet<Recipient>,
-    /// The private keys at hand.
+    /// The available private keys.
     pub identities: Arc<Identities>,
-    /// What tells without a private key whether a document must be written again.
+    /// The key of the fingerprint, which shows without a private key whether a document is up to date.
     pub fingerprint_key: Option<FingerprintKey>,
 }
 
-/// What sealing needs beside the objects.
+/// The keys, randomness and time that encryption needs.
 pub struct EncryptionContext<'a> {
-    /// For whom.
+    /// The target's recipients and keys.
     pub encryption: &'a Encryption,
     /// Gives data keys, initialisation vectors and salts.
     pub random: &'a mut dyn RandomSource,
@@ -42,31 +42,31 @@ pub struct EncryptionContext<'a> {
     pub now: Millis,
 }
 
-/// What a sealed document is to become.
+/// The result of updating an encrypted document.
 pub(super) enum Encrypted {
-    /// It holds that already.
+    /// It is up to date.
     Unchanged,
     /// These bytes, for this reason.
     New(EncryptedBytes, EncryptReason),
-    /// Nothing, because this token would be written over.
+    /// Not written, because this token would be overwritten.
     Diverged(Token),
 }
 
-/// Why an object is not sealed.
+/// Why an object is not encrypted.
 pub(super) struct NotEncrypted {
     pub(super) message: String,
     pub(super) remedy: &'static str,
-    /// The configuration of SOPS, where that is the cause.
+    /// The SOPS configuration, where that is the cause.
     pub(super) config: Option<RepoPath>,
 }
 
-/// A sealed document and how its target writes it.
+/// A encrypted document and how its target writes it.
 pub(super) struct Held<'a> {
     pub(super) text: &'a str,
-    /// What the text says without a key.
+    /// The document as parsed without decrypting it.
     pub(super) value: &'a Value,
     pub(super) has_namespace: bool,
-    /// Whether the namespace goes when the document is written for another reason (D54).
+    /// Whether the namespace goes when the document is written for another reason.
     pub(super) loses_namespace: bool,
     pub(super) defaults: &'a Defaults,
     pub(super) path: &'a RepoPath,
@@ -74,7 +74,7 @@ pub(super) struct Held<'a> {
     pub(super) config: Option<(&'a RepoPath, &'a str)>,
 }
 
-/// Writes sealed documents the way every document of ours is written.
+/// Writes encrypted documents the way every document of ours is written.
 struct YamlLayout;
 
 impl Layout for YamlLayout {
@@ -97,7 +97,7 @@ impl EncryptionContext<'_> {
         }
     }
 
-    /// Seals an object that has no document yet. `config` is the nearest configuration of SOPS.
+    /// Encrypts an object that has no document yet. `config` is the nearest SOPS configuration.
     pub(super) fn create(
         &mut self,
         object: &DesiredObject,
@@ -115,8 +115,8 @@ impl EncryptionContext<'_> {
             .new_document(object.id(), value, &creation)?)
     }
 
-    /// Brings a sealed document to its object's state. With a private key what stays keeps its ciphertext; without
-    /// one the document is sealed anew, unless its fingerprint says that nothing changed (D22c).
+    /// Updates an encrypted document. With a private key, unchanged values keep their ciphertext. Without one, the
+    /// document is encrypted again unless its fingerprint shows that nothing changed.
     pub(super) fn update(
         &mut self,
         object: &DesiredObject,
@@ -129,7 +129,7 @@ impl EncryptionContext<'_> {
             config: None,
         })?;
         if !document.is_whole() {
-            // A merge by hand: sealing it again would hide that somebody has to decide.
+            // A merge by hand: encrypting it again would hide that somebody has to decide.
             return Err(OpenError::MacMismatch.into());
         }
         let closed = sensitive::wanted_closed(held.value, object, held.defaults);
@@ -221,14 +221,14 @@ impl EncryptionContext<'_> {
     }
 }
 
-/// Refuses to write an object into a document of another version (D58).
+/// Refuses to write an object into a document of another version.
 fn check_version(document: &Value, object: &DesiredObject) -> Result<(), NotEncrypted> {
     let version = object.served().api_version();
     if document["apiVersion"].as_str() == Some(&*version) {
         return Ok(());
     }
     Err(NotEncrypted {
-        message: format!("its document has another version than {version}, in which it was read"),
+        message: format!("its document has a different API version than {version}, in which it was read"),
         remedy: "write the document in the version that the cluster prefers",
         config: None,
     })
@@ -247,7 +247,7 @@ fn spelled(value: Value, has_namespace: bool) -> Map<String, Value> {
     }
 }
 
-/// Returns where a configuration of SOPS for the file may stand, the nearest first.
+/// Returns the possible paths of a file's SOPS configuration, nearest first.
 pub(super) fn config_paths(path: &RepoPath) -> Vec<RepoPath> {
     sops_config::config_paths(path)
 }

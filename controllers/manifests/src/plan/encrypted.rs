@@ -1,4 +1,4 @@
-//! Sensitive objects: their documents are compared and sealed, and never written in plain text.
+//! Planner steps for sensitive objects, which are never written in plaintext.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::kustomize::{Render, Rendered};
 use crate::yaml::{self, FieldPath};
 
 impl Planner<'_, '_> {
-    /// Compares a sensitive object with its encrypted document, and seals it anew where they differ (SE-3).
+    /// Compares a sensitive object with its encrypted document, and encrypts it again where they differ.
     pub(super) fn match_encrypted(
         &mut self,
         id: &ResourceId,
@@ -78,7 +78,7 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// Refuses a sensitive object whose plain document is a template, which a sealed file must not replace (D56).
+    /// Refuses a sensitive object whose plain document is a template, which a encrypted file must not replace.
     pub(super) fn refuse_template(
         &mut self,
         id: &ResourceId,
@@ -92,8 +92,8 @@ impl Planner<'_, '_> {
         Ok(token.map(|token| diverged(id, document, &open, &token)))
     }
 
-    /// Refuses a sensitive object with a value that a build would override whatever its document says (RO-3, RO-4).
-    /// Building again does not show that, since sealed documents are not checked (SE-6).
+    /// Refuses a sensitive object with a value that a build would override whatever its document says. Building again
+    /// does not show that, since encrypted documents are not checked.
     pub(super) fn refuse_overridden(
         &self,
         id: &ResourceId,
@@ -120,7 +120,7 @@ impl Planner<'_, '_> {
         let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
         let mut added = additions(tree, render, rendered)?;
         added.retain(|(field, _)| sensitive::is_overridden(&built, &wanted, field));
-        // A token comes first: it says that the whole folder is applied with substitution (D56).
+        // A token comes first: it says that the whole folder is applied with substitution.
         for token in sensitive::lost_tokens(&built, &wanted) {
             if let Some((field, supply)) = added.iter().find(|(field, _)| *field == token.field) {
                 let at = at_supply(field, supply);
@@ -139,8 +139,8 @@ impl Planner<'_, '_> {
         Ok(None)
     }
 
-    /// Compares a sensitive object with the document that a base outside of the folder has of it. What nothing at hand
-    /// can prove is left to whoever keeps the base.
+    /// Compares a sensitive object with its document in a base outside the folder. What cannot be verified with the
+    /// available keys is left to the base's maintainer.
     pub(super) fn match_base(
         &mut self,
         id: &ResourceId,
@@ -187,7 +187,7 @@ impl Planner<'_, '_> {
         })
     }
 
-    /// Seals a new document for its path. A plain document that the object has so far goes in the same step (SE-7).
+    /// Encrypts a new document for its path. An existing plaintext document of the object is removed in the same step.
     pub(super) fn create_encrypted(
         &mut self,
         path: &RepoPath,
@@ -256,8 +256,8 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// Returns the configuration of SOPS that comes with the first sealed document that no file covers (D57), or
-    /// with the next one after its recipients changed, while nobody edited it (D22b).
+    /// Returns the SOPS configuration that comes with the first encrypted document that no file covers, or with the
+    /// next one after its recipients changed, while nobody edited it.
     pub(super) fn sops_config(&mut self) -> Result<Option<FileEdit>, ReadError> {
         let path = self.policy.folder.join(sops::sops_config::CONFIG_NAME);
         let (Some(encryption_context), Ok(path)) = (&self.encryption_context, path) else {

@@ -1,7 +1,7 @@
-//! Values that the API server only spells differently (D27).
+//! Values that the API server normalizes, such as quantities.
 //!
-//! A spelling counts only where the schema of the kind says that it does: `1024Mi` in a ConfigMap is text. The
-//! document's own spelling is kept.
+//! Equivalence applies only where the kind's schema says so: `1024Mi` in a ConfigMap is just a string. The document's
+//! notation is kept.
 
 use std::cmp::Ordering;
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::defaults::Spelling;
 
-/// Says whether the server makes `live` out of `held`.
+/// Whether the server normalizes `held` to `live`.
 pub(super) fn means(held: &Value, live: &Value, spelling: Spelling) -> bool {
     match spelling {
         Spelling::Exact => false,
@@ -22,7 +22,7 @@ pub(super) fn means(held: &Value, live: &Value, spelling: Spelling) -> bool {
     }
 }
 
-/// Returns a value that is the same for all spellings of one, where it can be spelt in several ways.
+/// Returns the canonical form of a value that has several notations.
 pub(super) fn spelt_alike(value: &Value, spelling: Spelling) -> Option<Value> {
     let spelt = match spelling {
         Spelling::Exact => return None,
@@ -36,7 +36,7 @@ pub(super) fn spelt_alike(value: &Value, spelling: Spelling) -> Option<Value> {
     Some(Value::String(spelt))
 }
 
-/// Returns a number or a text as text.
+/// Returns a number or a string as text.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
@@ -45,14 +45,14 @@ fn text(value: &Value) -> Option<String> {
     }
 }
 
-/// Says whether one text is the other with line breaks in it, which base64 ignores.
+/// Whether one text is the other with line breaks in it, which base64 ignores.
 fn is_broken_up(held: &str, live: &str) -> bool {
     held.chars()
         .filter(|c| !matches!(c, '\r' | '\n'))
         .eq(live.chars())
 }
 
-/// Says whether `live` is `held` as a list of resources keeps it: rounded up to three decimal places.
+/// Whether `live` is `held` as a list of resources keeps it: rounded up to three decimal places.
 pub(super) fn is_rounded(held: &Value, live: &Value) -> bool {
     quantity(held).is_some_and(|held| Some(held.rounded_up_to_thousandths()) == quantity(live))
 }

@@ -1,7 +1,7 @@
-//! Fields of a sensitive object that a patch takes away whatever its document says (RO-3).
+//! Detects fields of a sensitive object that a patch removes, whatever its document contains.
 //!
-//! What a patch removes leaves no trace in a build, and sealed documents are not built again (SE-6). So where an object has
-//! a field that its build lacks, a stand-in is built that has the object's fields and none of its values.
+//! A removed field leaves no trace in a build, and encrypted documents are not verified by rebuilding. So if an object
+//! has a field that its build lacks, a stand-in with the same fields and dummy values is built.
 
 use model::{DesiredObject, ReadError, Refusal, ResourceId};
 use serde_json::Value;

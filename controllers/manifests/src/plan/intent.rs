@@ -1,31 +1,31 @@
-//! What a caller wants to be true of a folder.
+//! The desired changes that a plan takes as input.
 
 use std::sync::Arc;
 
 use model::{Collection, DesiredObject, ResourceId};
 use serde::{Deserialize, Serialize};
 
-/// One wish. A batch of them is planned as a whole; the order of wishes for different objects has no meaning (PI-6).
+/// A desired change. A batch is planned as a whole; the order of intents for different objects does not matter.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Intent {
     /// The object exists with this content.
     Upsert(Arc<DesiredObject>),
-    /// The object was seen to be gone.
+    /// The object's deletion was observed.
     Remove {
         /// Which object.
         id: ResourceId,
     },
     /// The collection holds exactly these objects.
     Sweep {
-        /// What was observed. Its selector is not looked at: the sweep covers the type in the scope, so the
-        /// caller protects what another collection of the same target holds.
+        /// The observed collection. Its selector is ignored: the sweep covers the whole type in the scope, so the
+        /// caller must protect objects of the target's other collections.
         collection: Collection,
         /// Every object of it that is mirrored.
         objects: Vec<Arc<DesiredObject>>,
-        /// Objects that exist although they are not in `objects`: their documents stay as they are (IX-9).
+        /// Objects that exist although they are not in `objects`: their documents stay as they are.
         protected: Vec<ResourceId>,
     },
-    /// What an earlier plan decided is applied to this tree, and nothing else (RP-1).
+    /// Reapplies exactly the actions that an earlier plan decided.
     Replay(DecidedActions),
 }
 
@@ -34,20 +34,20 @@ pub enum Intent {
 pub struct DecidedActions {
     /// The objects whose upsert changed the tree.
     pub upserts: Vec<Arc<DesiredObject>>,
-    /// The documents that were taken out.
+    /// The documents that were removed.
     pub removals: Vec<DecidedRemoval>,
 }
 
-/// One document that was taken out.
+/// One document that was removed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct DecidedRemoval {
     /// The object of the document.
     pub id: ResourceId,
-    /// Why it was taken out; a later prune mode may no longer allow it.
+    /// Why it was removed; a later prune mode may no longer allow it.
     pub cause: RemovalCause,
 }
 
-/// Why a document is taken out.
+/// Why a document is removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RemovalCause {
     /// The removal of the object was observed.
@@ -57,13 +57,13 @@ pub enum RemovalCause {
 }
 
 impl DecidedActions {
-    /// Says whether there is nothing to replay.
+    /// Whether there is nothing to replay.
     pub fn is_empty(&self) -> bool {
         self.upserts.is_empty() && self.removals.is_empty()
     }
 
-    /// Keeps every object that the intents name, also those that changed nothing: what a write with a save
-    /// request retains (RP-3).
+    /// Keeps every object that the intents name, even those that changed nothing, as a write with a save request
+    /// requires.
     pub fn capturing(intents: &[Intent]) -> Self {
         let mut kept = Self::default();
         for intent in intents {

@@ -1,16 +1,16 @@
-//! From wishes to bytes: the one pure function that every caller uses.
+//! The planner: a pure function from intents to file changes.
 //!
-//! [`plan`] reads the folder, has it judged, matches each wish to one document, one build or one new place, edits
-//! texts in memory, checks the result by reading and building it again, and answers with the files that change. It
-//! encrypts through `sops` only.
+//! [`plan`] reads and validates the folder, matches each intent to a document, a build or a new path, edits in memory,
+//! verifies the result by parsing and building again, and returns the changed files. All encryption goes through
+//! `sops`.
 //!
-//! Reading order: [`Intent`] and [`Outcome`] are the two ends, [`Policy`] is the frame; `desired_changes` makes one wish of
-//! all that the intents say about an object, `planner` turns wishes into work on files, with `encrypted` and `erased` (what is
-//! sensitive), `place` (new documents), `built` (objects that builds make) and `absent` (those without a document);
-//! `wanted` says what a document should hold (with `defaults`, `dependent` and `equivalent`, which `settle` walks
-//! with), `edits` makes the text, `check` reads it once more, `structure` lists what comes and goes and builds again,
-//! with `compare` and `readers` (builds elsewhere); `refuse` words the refusals, `explain` adds to them what they
-//! leave out, and `versions` finds those that another reading of the object lifts.
+//! Reading order: [`Intent`] and [`Policy`] are the input, [`Outcome`] the output. `desired_changes` reduces intents to
+//! one change per object. `planner` turns these into work on files, using `encrypted` and `erased` (sensitive objects),
+//! `place` (new documents), `built` (built objects) and `absent` (those without a document). `wanted` computes a
+//! document's desired content (with `settle`, `defaults`, `dependent` and `equivalent`), `edits` produces the text and
+//! `check` verifies it. `structure` updates kustomizations and rebuilds, with `compare` and `readers` (builds outside
+//! the folder). `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another
+//! API version resolves.
 
 mod absent;
 mod bootstrap;
@@ -63,13 +63,13 @@ pub use outcome::{
 pub use policy::{Applier, Mode, Policy, PruneMode};
 pub use versions::in_other_versions;
 
-/// Plans a batch of intents on the files of one commit. `folder` is what is known of the policy's folder from an
-/// earlier commit, or [`Folder::new`]; it is brought to this commit, and only what differs is read. Outside
-/// of the policy's folder only what is needed is looked at: configurations of SOPS above it, what its kustomizations
-/// read, and the kustomizations that read it. Without `sops` every sensitive object is refused.
+/// Plans a batch of intents on the files of one commit. `folder` is the index of the policy's folder at an earlier
+/// commit, or [`Folder::new`]; it is updated incrementally to this commit. Outside the folder, only SOPS configurations
+/// above it, inputs of its kustomizations and kustomizations that use it are read. Without `sops`, every sensitive
+/// object is refused.
 ///
 /// # Errors
-/// Returns the content that could not be read; nothing is planned then (PI-8).
+/// Fails if file content cannot be read; nothing is planned then.
 pub fn plan(
     folder: &mut Folder,
     tree: FileTree<'_>,
@@ -129,7 +129,7 @@ pub fn plan(
     Ok(outcome)
 }
 
-/// Answers for a folder that is not accepted: its issues, and a refusal for each object (D51).
+/// Returns the outcome for a refused folder: its issues, and a refusal for each object.
 fn refused(issues: Vec<Refusal>, desired_changes: &DesiredChanges) -> Outcome {
     let decisions = decide_all(desired_changes, |id| refuse::folder(id, &issues));
     Outcome {

@@ -1,4 +1,4 @@
-//! What a plan answers.
+//! The result of a plan.
 
 use std::collections::BTreeSet;
 
@@ -13,35 +13,35 @@ use crate::kustomize::register::RESOURCES;
 use crate::plan::{DecidedActions, Explanations};
 use crate::preview;
 
-/// The answer to a batch of intents. The same input gives the same bytes, whatever the order of the intents.
+/// The result of planning a batch. The same input gives the same bytes, whatever the order of the intents.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Outcome {
     /// Whether the folder may be written at all.
     pub folder: FolderVerdict,
     /// Which kustomization governs it, whether it may be written or not.
     pub layout: Layout,
-    /// The files that change, by path. Empty when nothing does (PI-5).
+    /// The files that change, by path. Empty when nothing does.
     pub edits: Vec<FileEdit>,
-    /// What becomes of each object, by identity.
+    /// The decision for each object, by identity.
     pub decisions: Vec<ObjectDecision>,
-    /// What a replay repeats.
+    /// The actions that a replay repeats.
     pub decided: DecidedActions,
     /// The documents that a removal left where they are.
     pub retained: Vec<Retained>,
-    /// The documents that are encrypted, and why (D22c).
+    /// The documents that are encrypted, and why.
     pub encrypted: Vec<EncryptedObject>,
     /// The fields that a controller has taken over, so that the documents keep theirs.
     pub scaled: Vec<Scaled>,
     /// The builds outside the folder that share a changed file, where the target allows that.
     pub shared_builds: BTreeSet<model::FolderPath>,
-    /// What the refusals leave out, where that was asked for.
+    /// The details of the refusals, if requested.
     pub explanations: Explanations,
     /// Whether the folder was accepted and nothing builds it or reads it from outside: then an edit of a document
     /// follows from its file, the object and the defaults alone.
     pub is_plain_folder: bool,
 }
 
-/// The judgement of the acceptance gate.
+/// The result of validating a folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub enum FolderVerdict {
     /// The folder may be written.
@@ -50,7 +50,7 @@ pub enum FolderVerdict {
     Refused(Vec<Refusal>),
 }
 
-/// What an accepted folder holds.
+/// Counts of an accepted folder's content.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct FolderFacts {
     /// Kubernetes documents.
@@ -72,7 +72,7 @@ pub struct FolderFacts {
 pub struct FileEdit {
     /// The file, from the root of the repository.
     pub path: RepoPath,
-    /// What it becomes. A file that exists keeps its mode.
+    /// The new content. An existing file keeps its mode.
     pub content: FileContent,
     /// Whether the file held a sensitive object or an encrypted document, so that its difference is not to be shown.
     pub held_secret: bool,
@@ -89,19 +89,19 @@ pub enum FileContent {
     Removed,
 }
 
-/// What becomes of one object.
+/// The decision for one object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ObjectDecision {
     /// The object.
     pub id: ResourceId,
-    /// What becomes of it.
+    /// The decision.
     pub decision: Decision,
 }
 
-/// What becomes of an object's document.
+/// The action on an object's document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub enum Decision {
-    /// The folder already says it.
+    /// The folder is already up to date.
     NoChange,
     /// The document is edited where it is.
     Edited {
@@ -115,7 +115,7 @@ pub enum Decision {
         /// What chose the path.
         source: PlacementSource,
     },
-    /// The document is taken out.
+    /// The document is removed.
     Removed {
         /// Its file.
         path: RepoPath,
@@ -127,7 +127,7 @@ pub enum Decision {
         /// Why it stays.
         reason: RetainedReason,
     },
-    /// Another applier than the folder's own owns the object: it is neither written nor treated as missing.
+    /// The object belongs to an applier other than the folder's: it is neither written nor treated as missing.
     LeftOut {
         /// The owner, as the object names it.
         owner: ApplierOwner,
@@ -143,7 +143,7 @@ impl Decision {
     }
 }
 
-/// What chose the path of a new document; the text is the label that placements are counted by (PL-18).
+/// The rule that chose a new document's path; also a metric label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PlacementSource {
@@ -175,7 +175,7 @@ impl PlacementSource {
 pub enum Listing {
     /// An entry was added with the file.
     Added,
-    /// It was listed before it was there.
+    /// The file was already listed.
     NoChange,
     /// The list could not be changed, so the file was not written.
     Failed,
@@ -192,7 +192,7 @@ impl Listing {
     }
 }
 
-/// A document whose object is gone and that stays (D59).
+/// A document whose object is gone and that stays.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Retained {
     /// The object.
@@ -209,7 +209,7 @@ pub struct Retained {
 pub enum RetainedReason {
     /// The prune mode removes nothing.
     PruneNever,
-    /// The prune mode removes only what was seen to go, and a snapshot merely lacks the object.
+    /// The prune mode removes only observed deletions, and the object is merely missing from a snapshot.
     PruneOnEvent,
 }
 
@@ -222,17 +222,17 @@ pub struct EncryptedObject {
     pub reason: EncryptReason,
 }
 
-/// Why a document is encrypted; the text is the label that encryptions are counted by.
+/// Why a document is encrypted; also a metric label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EncryptReason {
     /// The object has no document yet.
     New,
-    /// The object is another one than its document holds.
+    /// The object differs from its document.
     Changed,
-    /// Nothing at hand tells whether the document still holds the object: a stale secret is worse than one commit.
+    /// No available key can show that the document is up to date. A stale secret is worse than an extra commit.
     Unproven,
-    /// The document was plain text (SE-7).
+    /// The document was plain text.
     Replaced,
 }
 
@@ -248,7 +248,7 @@ impl EncryptReason {
     }
 }
 
-/// A field that an autoscaler sets, and that the document keeps as a person wrote it (D27a).
+/// A field that an autoscaler sets, and that the document keeps as a person wrote it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Scaled {
     /// The object.
@@ -259,23 +259,23 @@ pub struct Scaled {
     pub field: String,
     /// The manager that the autoscaler writes as.
     pub manager: String,
-    /// What the document says.
+    /// The value in the document.
     pub held: Value,
-    /// What the object says.
+    /// The value in the live object.
     pub live: Value,
 }
 
-/// How many objects met each fate.
+/// The number of objects per decision.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Counts {
-    /// The folder already says it.
+    /// Objects that are already up to date.
     pub unchanged: usize,
     /// Documents that are edited.
     pub edited: usize,
     /// Documents that are new.
     pub created: usize,
-    /// Documents that are taken out.
+    /// Documents that are removed.
     pub removed: usize,
     /// Documents that stay although their object is gone.
     pub retained: usize,
@@ -290,12 +290,12 @@ pub struct Counts {
 }
 
 impl FolderFacts {
-    /// Counts a document in.
+    /// Adds a document to the counts.
     pub(crate) fn add(&mut self, document: &Document) {
         self.adjust(document, |count| *count += 1);
     }
 
-    /// Counts a document out.
+    /// Removes a document from the counts.
     pub(crate) fn subtract(&mut self, document: &Document) {
         self.adjust(document, |count| *count -= 1);
     }
@@ -317,7 +317,7 @@ impl FolderFacts {
 }
 
 impl FolderVerdict {
-    /// Says whether the folder may be written.
+    /// Whether the folder may be written.
     pub fn is_accepted(&self) -> bool {
         match self {
             Self::Accepted(_) => true,
@@ -334,14 +334,14 @@ impl FolderVerdict {
     }
 }
 
-/// Says whether an object is refused because a list of files could not be changed (RG-5).
+/// Whether an object is refused because a list of files could not be changed.
 fn is_of_list(refusal: &Refusal) -> bool {
     let field = refusal.at.as_ref().and_then(|at| at.field.as_deref());
     refusal.issue == Some(IssueKind::NonEditableDocument) && field == Some(RESOURCES)
 }
 
 impl Outcome {
-    /// Says how each new document's file came to be listed by a kustomization; nothing where none governs the folder.
+    /// Says how each new document's file came to be listed by a kustomization; `None` if none governs the folder.
     pub fn listings(&self) -> Vec<Listing> {
         if self.layout == Layout::Plain {
             return Vec::new();
@@ -363,7 +363,7 @@ impl Outcome {
         listings
     }
 
-    /// Says whether a kustomization above a file is edited.
+    /// Whether a kustomization above a file is edited.
     fn edits_list_of(&self, file: &RepoPath) -> bool {
         self.edits.iter().any(|edit| {
             let (folder, path) = (edit.path.parent(), edit.path.as_str());
@@ -426,7 +426,7 @@ impl Outcome {
         }
     }
 
-    /// Says whether committing this outcome would change nothing.
+    /// Whether committing this outcome would change nothing.
     pub fn is_empty(&self) -> bool {
         self.edits.is_empty()
     }
@@ -434,7 +434,7 @@ impl Outcome {
     /// Returns the unified diff of all edits against the tree that was planned on.
     ///
     /// # Errors
-    /// Returns the content that could not be read.
+    /// Fails if file content cannot be read.
     pub fn diff(&self, tree: FileTree<'_>) -> Result<String, ReadError> {
         preview::diff(tree, &self.edits)
     }

@@ -1,4 +1,4 @@
-//! New documents: where each goes, and which of them may have a place.
+//! Places new documents and resolves conflicts between their paths.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::kustomize::register::governing;
 use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all};
 
 impl Planner<'_, '_> {
-    /// Chooses the place of a new document. Whether it may have it is decided when all places are known.
+    /// Chooses a new document's path. Conflicts are resolved once all paths are known.
     pub(super) fn place(
         &mut self,
         id: &ResourceId,
@@ -82,7 +82,7 @@ impl Planner<'_, '_> {
         None
     }
 
-    /// Gives each path to the new documents that may have it (PL-15, PL-16).
+    /// Gives each path to the new documents that may have it.
     pub(super) fn admit(&mut self) -> Result<(), ReadError> {
         let newcomers = std::mem::take(&mut self.newcomers);
         let occupant = |path: &RepoPath| {
@@ -122,8 +122,8 @@ impl Planner<'_, '_> {
         Ok(())
     }
 
-    /// Says whether a new document names no namespace: where the target wants that, or the kustomization above it
-    /// gives it the object's own (NS-1).
+    /// Whether a new document names no namespace: where the target wants that, or the kustomization above it gives it
+    /// the object's own.
     fn leaves_namespace_out(&self, path: &RepoPath, id: &ResourceId) -> bool {
         if let Some(written) = self.policy.serialize_namespace {
             return !written;
@@ -134,7 +134,7 @@ impl Planner<'_, '_> {
         given.is_some_and(|given| Some(given.value.as_str()) == own)
     }
 
-    /// Says whether a file holds nothing but the plain document of the only object that wants its path (SE-7).
+    /// Whether a file holds nothing but the plain document of the only object that wants its path.
     fn is_encrypted_in_place(&self, path: &RepoPath, newcomers: &NewDocuments) -> bool {
         let (Some([only]), Some(wanting)) = (self.folder.documents_of(path), newcomers.get(path))
         else {
@@ -150,7 +150,7 @@ impl Planner<'_, '_> {
             })
     }
 
-    /// Says what stands at the path of a new document.
+    /// Says what is at the path of a new document.
     fn occupant(&self, path: &RepoPath) -> Occupant {
         if is_kustomization(path.file_name()) {
             return Occupant::Blocked("it is the name of a kustomization");
@@ -158,7 +158,7 @@ impl Planner<'_, '_> {
         let mut parent = path.parent();
         while let Some(above) = parent.as_repo_path().cloned() {
             if self.tree.files.get(&above).is_some() {
-                return Occupant::Blocked("a part of it is a file");
+                return Occupant::Blocked("one of its parent directories is a file");
             }
             parent = above.parent();
         }
@@ -168,7 +168,7 @@ impl Planner<'_, '_> {
         match self.tree.files.get(path) {
             None => Occupant::Nothing,
             Some(FileEntry::Symlink | FileEntry::Submodule) => {
-                Occupant::Blocked("something that is no plain file stands there")
+                Occupant::Blocked("it exists and is not a regular file")
             }
             Some(FileEntry::Regular { .. }) => match self.folder.documents_of(path) {
                 None => Occupant::Plain { appendable: false },

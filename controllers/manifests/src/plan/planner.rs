@@ -30,7 +30,7 @@ use crate::kustomize::{Cache, Render};
 use crate::placement::{NewDocuments, Placed, Unplaced};
 use crate::yaml::{self, FieldPath};
 
-/// Turns wishes into work on files, and the work into edits and decisions.
+/// Turns desired changes into work on files, and the work into edits and decisions.
 pub(crate) struct Planner<'a, 's> {
     pub(super) tree: FileTree<'a>,
     pub(super) folder: AcceptedFolder<'a>,
@@ -38,26 +38,26 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) encryption_context: Option<EncryptionContext<'s>>,
     pub(super) texts: Texts<'a>,
     work: BTreeMap<RepoPath, FileWork>,
-    /// What builds shall make of objects.
+    /// The desired rendered objects.
     pub(super) build_changes: BuildChanges,
-    /// The inputs of builds that say something else.
+    /// The changed build inputs.
     pub(super) changed: Changes,
     /// Builds on those inputs.
     pub(super) renders: BTreeMap<FolderPath, Arc<Render>>,
-    /// Objects that builds make of no document of the folder, and that go.
+    /// Built objects to remove that have no document in the folder.
     pub(super) built_removals: BTreeSet<ResourceId>,
     /// New objects that a patch of ours may keep out of a build.
     pub(super) absent: BTreeMap<ResourceId, Arc<DesiredObject>>,
-    /// What reads the folder from outside, once it was asked for.
+    /// The kustomizations outside the folder that read it, computed on demand.
     pub(super) readers: Option<Readers>,
-    /// What was read of kustomize files.
+    /// The cache of parsed kustomize files.
     pub(super) cache: &'a mut Cache,
     pub(super) newcomers: NewDocuments,
     pub(super) placed: BTreeMap<ResourceId, (Arc<DesiredObject>, Placed)>,
     pub(super) encrypted: BTreeMap<RepoPath, (ResourceId, EncryptedBytes)>,
-    /// What is sealed, and why.
+    /// The encrypted objects, with reasons.
     pub(super) reasons: Vec<EncryptedObject>,
-    /// What is sealed and no configuration of SOPS covers.
+    /// Encrypted objects that no SOPS configuration covers.
     pub(super) uncovered: Vec<ResourceId>,
     pub(super) scaled: Vec<Scaled>,
     pub(super) shared_builds: BTreeSet<FolderPath>,
@@ -184,7 +184,7 @@ impl<'a, 's> Planner<'a, 's> {
         }
     }
 
-    /// Compares an object with its document, and notes the edit where they differ (ED-1).
+    /// Compares an object with its document, and notes the edit where they differ.
     fn match_document(
         &mut self,
         id: &ResourceId,
@@ -222,7 +222,7 @@ impl<'a, 's> Planner<'a, 's> {
             let refusal = refuse::other_version(id, document, line, object);
             return Ok(Decision::refused(refusal));
         }
-        // The setting applies when a document is written for another reason; it is none by itself (D54).
+        // The setting applies when a document is written for another reason; it is none by itself.
         if self.policy.serialize_namespace == Some(false) {
             value = without_namespace(value);
         }
@@ -238,7 +238,7 @@ impl<'a, 's> Planner<'a, 's> {
         })
     }
 
-    /// Removes a document where the prune mode allows it (DL-1).
+    /// Removes a document where the prune mode allows it.
     fn remove(&mut self, id: &ResourceId, cause: RemovalCause) -> Decision {
         let folder = self.folder;
         let document = folder.find(id);
@@ -278,7 +278,7 @@ impl<'a, 's> Planner<'a, 's> {
         Decision::Removed { path }
     }
 
-    /// Says whether a file holds encrypted and plain documents.
+    /// Whether a file holds encrypted and plain documents.
     fn is_mixed(&self, path: &RepoPath) -> bool {
         let documents = self.folder.documents_of(path).unwrap_or_default();
         let encrypted = documents.iter().filter(|document| document.encrypted);
@@ -289,7 +289,7 @@ impl<'a, 's> Planner<'a, 's> {
         self.work.entry(path.clone()).or_default()
     }
 
-    /// Does the work on all files; what cannot be done is decided anew as refused.
+    /// Does the work on all files; what cannot be done is decided again as refused.
     fn edit_files(&mut self, desired_changes: &DesiredChanges) -> Result<Vec<FileEdit>, ReadError> {
         let work = Work {
             files: std::mem::take(&mut self.work),
@@ -425,7 +425,7 @@ fn refuse_all(
     refused
 }
 
-/// Says whether nothing is written for the object after all.
+/// Whether nothing is written for the object after all.
 pub(super) fn is_refused(decisions: &BTreeMap<ResourceId, Decision>, id: &ResourceId) -> bool {
     matches!(decisions.get(id), Some(Decision::Refused(_)))
 }

@@ -1,4 +1,4 @@
-//! What a target's configuration says about writing.
+//! The settings of a target that affect planning.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,37 +10,36 @@ use crate::folder::TypeCatalog;
 use crate::placement::Placement;
 use crate::plan::Defaults;
 
-/// How a target wants its folder written. Built with [`Policy::new`] and then adjusted, because settings are
-/// added as the planner learns more (placement templates, kustomize, appliers).
+/// A target's write settings. Create it with [`Policy::new`] and then set fields, since new settings may be added.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Policy {
     /// The folder that is written; nothing outside it ever is.
     pub folder: FolderPath,
-    /// Which absences remove a document.
+    /// When documents of deleted objects are removed.
     pub prune: PruneMode,
     /// Whether documents carry their namespace; unset decides for each document.
     pub serialize_namespace: Option<bool>,
-    /// The namespaces that feed the folder beside those of the batch; `None` stands for all of them. They count where
-    /// documents carry none (D54).
+    /// The namespaces that feed the folder beside those of the batch; `None` represents all of them. They count where
+    /// documents carry none.
     pub source_namespaces: BTreeSet<Option<Namespace>>,
     /// Where documents of new objects go.
     pub placement: Placement,
-    /// The applier that holds the folder, if one does: objects of another one are left alone (PJ-9).
+    /// The applier that holds the folder, if one does: objects of another one are left alone.
     pub applier: Option<Applier>,
     /// The kinds that documents can be joined with.
     pub catalog: Arc<TypeCatalog>,
     /// The values that the API server fills in by itself.
     pub defaults: Defaults,
-    /// Whether a first write into a folder that is missing or empty also brings `README.md` and
-    /// `.gittargetignore` (D57). An adopted folder never gets them.
+    /// Whether a first write into a folder that is missing or empty also brings `README.md` and `.gittargetignore`. An
+    /// adopted folder never gets them.
     pub bootstrap: bool,
     /// What may be written in a kustomize folder beyond documents and entries.
     pub kustomize: crate::kustomize::WriteOptions,
 }
 
 impl Policy {
-    /// Starts with what a target without any settings gets.
+    /// Creates the policy of a target with default settings.
     pub fn new(folder: FolderPath, catalog: impl Into<Arc<TypeCatalog>>) -> Self {
         Self {
             folder,
@@ -57,7 +56,7 @@ impl Policy {
     }
 }
 
-/// Who applies a folder.
+/// The Flux or Argo CD object that applies a folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Applier {
     /// A Flux `Kustomization`.
@@ -77,10 +76,10 @@ pub enum Applier {
 }
 
 impl Applier {
-    /// Reads `KIND/NAMESPACE/NAME`.
+    /// Parses `KIND/NAMESPACE/NAME`.
     ///
     /// # Errors
-    /// Returns what should have been written.
+    /// Returns a message with the expected format.
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         let parts: Vec<&str> = text.split('/').collect();
         match parts[..] {
@@ -100,8 +99,8 @@ impl Applier {
         }
     }
 
-    /// Says whether an object that carries this owner belongs to the applier. Argo CD writes the name alone, or
-    /// the namespace before it where applications live in several.
+    /// Whether an object that carries this owner belongs to the applier. Argo CD writes the name alone, or the
+    /// namespace before it where applications live in several.
     pub fn owns(&self, owner: &ApplierOwner) -> bool {
         match (self, owner) {
             (
@@ -120,7 +119,7 @@ impl Applier {
     }
 }
 
-/// Which absences remove a document (DL-1).
+/// When the document of a deleted object is removed.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -145,16 +144,16 @@ impl PruneMode {
     }
 }
 
-/// What the caller does with the outcome. The planning is the same, so a preview cannot drift from the deed.
+/// The purpose of a plan. All modes plan the same way, so a preview matches the real write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// The edits will be committed.
     Apply,
-    /// Only the folder is judged; intents are not looked at.
+    /// Only the folder is validated; intents are ignored.
     Inspect,
     /// The edits will be shown.
     Preview,
-    /// The edits will be shown, and each refusal is explained with what it leaves out.
+    /// The edits will be shown, with an explanation of each refusal.
     Explain,
 }
 

@@ -1,7 +1,7 @@
 //! Builds elsewhere in the repository that read files of the folder.
 //!
-//! A kustomization outside of the folder may read what is written here. It is never edited (RG-4), so what it builds
-//! must still build, and a change may show in one build only: who applies two of them means two things.
+//! Their kustomizations are never edited, so they must still build after a write. A change may affect only one build,
+//! since separate builds are separate deployments.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(super) struct Readers {
 }
 
 impl Planner<'_, '_> {
-    /// Says whether something outside of the folder reads it.
+    /// Whether something outside of the folder reads it.
     pub(super) fn has_readers(&mut self) -> Result<bool, ReadError> {
         let readers = match self.readers.take() {
             Some(readers) => readers,

@@ -1,4 +1,4 @@
-//! The reasons for which one object is not written.
+//! Constructors for per-object refusals.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub(crate) fn sensitive(id: &ResourceId, document: Option<&Document>) -> Refusal
         at: document.map(at_document),
         actor: Actor::Platform,
         message: format!("{id} is sensitive and no encryption is configured, so it is not written"),
-        remedy: "configure encryption for the target, or take the type out of its rules".to_owned(),
+        remedy: "configure encryption for the target, or remove the type from its rules".to_owned(),
     }
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn not_encrypted(
     }
 }
 
-/// The document holds something that makes an edit unsafe (D25).
+/// The document holds something that makes an edit unsafe.
 pub(crate) fn not_editable(
     id: &ResourceId,
     document: &Document,
@@ -64,7 +64,7 @@ pub(crate) fn not_editable(
     }
 }
 
-/// The document holds a token that somebody fills in when the folder is applied (RT-1, D56).
+/// The document contains a token that the applier substitutes.
 pub(crate) fn token(
     id: &ResourceId,
     document: &Document,
@@ -79,7 +79,7 @@ pub(crate) fn token(
     token_at(id, at, divergence)
 }
 
-/// What supplies a value of a build holds such a token.
+/// A build input contains such a token.
 pub(crate) fn token_at(id: &ResourceId, at: Location, divergence: &Divergence<'_>) -> Refusal {
     token_in(id, at, &divergence.field, divergence.live.is_some())
 }
@@ -93,23 +93,23 @@ pub(crate) fn token_in(
 ) -> Refusal {
     let (live, action) = if has_live_value {
         (
-            "the live value is another one",
+            "the live value differs",
             "write the value out in Git",
         )
     } else {
-        ("the live object has no value there", "take it out in Git")
+        ("the live object has no value there", "remove it in Git")
     };
     Refusal {
         code: RefusalCode::RenderDoesNotMatchLive,
         issue: Some(IssueKind::RenderDoesNotMatchLive),
         actor: Actor::Platform,
-        message: format!("{field} of {id} holds a substitution token, and {live}"),
+        message: format!("{field} of {id} contains a substitution token, and {live}"),
         remedy: format!("mirror a folder that is applied without substitution, or {action}"),
         ..edit_refusal(id, at)
     }
 }
 
-/// The configuration of SOPS that counts for a new document tells nobody for whom it is encrypted.
+/// The SOPS configuration for a new document cannot be read, so its recipients are unknown.
 pub(crate) fn unreadable_config(id: &ResourceId, config: &RepoPath) -> Refusal {
     let at = Location {
         path: config.clone(),
@@ -117,7 +117,7 @@ pub(crate) fn unreadable_config(id: &ResourceId, config: &RepoPath) -> Refusal {
         field: None,
     };
     let message =
-        format!("{id} cannot be encrypted: {config} is no text, or larger than files may be");
+        format!("{id} cannot be encrypted: {config} is not text, or exceeds the file size limit");
     not_encrypted(id, Some(at), message, "repair the file")
 }
 
@@ -135,31 +135,29 @@ pub(crate) fn encrypted(id: &ResourceId, document: &Document) -> Refusal {
     }
 }
 
-/// The document shares its file with another kind of document, sealed with plain: sops reads such a file as one,
-/// so whatever is changed in it breaks the seal.
+/// The file mixes encrypted and plain documents. sops reads a file as a whole, so any change invalidates its MAC.
 pub(crate) fn mixed_file(id: &ResourceId, document: &Document) -> Refusal {
     Refusal {
         message: format!(
-            "the document of {id} stands in a file that holds encrypted and plain documents, which sops cannot open"
+            "the document of {id} is in a file that mixes encrypted and plain documents, which sops cannot decrypt"
         ),
         remedy: "give each document a file of its own".to_owned(),
         ..edit_refusal(id, at_document(document))
     }
 }
 
-/// The document is one of several sealed ones in a file. sops has one message authentication code for them all, so
-/// those that stay could not be opened any more.
+/// The file has several encrypted documents under one MAC, so the remaining ones could no longer be decrypted.
 pub(crate) fn shared_encrypted_file(id: &ResourceId, document: &Document) -> Refusal {
     Refusal {
         message: format!(
-            "the document of {id} is encrypted together with others, which sops could not open without it"
+            "the document of {id} is encrypted together with others, which sops could not decrypt without it"
         ),
-        remedy: "take it out with sops, or give each document a file of its own".to_owned(),
+        remedy: "remove it with sops, or give each document a file of its own".to_owned(),
         ..edit_refusal(id, at_document(document))
     }
 }
 
-/// The document is of another version of the type than the object was read in (D58).
+/// The document is of another version of the type than the object was read in.
 pub(crate) fn other_version(
     id: &ResourceId,
     document: &Document,
@@ -174,7 +172,7 @@ pub(crate) fn other_version(
     other_version_at(id, at, &document.api_version, desired)
 }
 
-/// What an object is built from is of another version of the type than the object was read in (D58).
+/// What an object is built from is of another version of the type than the object was read in.
 pub(crate) fn other_version_at(
     id: &ResourceId,
     at: Location,
@@ -200,22 +198,22 @@ pub(crate) fn not_expressible(id: &ResourceId, document: &Document, error: &Edit
         }
         EditError::Syntax(_) | EditError::NoDocument(_) | EditError::NotExpressible => Refusal {
             message: format!("no edit of the document of {id} reads back as the live object"),
-            remedy: "write the document in a plainer form, or remove it so that it is written anew"
+            remedy: "simplify the document's YAML, or remove the document so that it is recreated"
                 .to_owned(),
             ..edit_refusal(id, at_document(document))
         },
     }
 }
 
-/// With the object the file would be larger than what is read of one, and the next plan would refuse it.
+/// The file would exceed the size limit, and the next plan would refuse it.
 pub(crate) fn too_large(id: &ResourceId, at: Location) -> Refusal {
     let path = &at.path;
     Refusal {
         message: format!(
-            "with {id}, {path} would be larger than {}, the most that is read of a file",
+            "with {id}, {path} would be larger than {}, the size limit for one file",
             most()
         ),
-        remedy: "split the file, or let the object go to a file of its own".to_owned(),
+        remedy: "split the file, or place the object in a file of its own".to_owned(),
         ..edit_refusal(id, at)
     }
 }
@@ -237,16 +235,16 @@ pub(crate) fn shadowed(id: &ResourceId, path: &RepoPath, hidden: &Shadow) -> Ref
             "{id} would be written to {path}, which the pattern {:?} in line {} of {} hides",
             hidden.pattern, hidden.line, hidden.rules
         ),
-        remedy: "take the pattern out, or let the object go to another path".to_owned(),
+        remedy: "remove the pattern, or place the object at another path".to_owned(),
     }
 }
 
-/// The folder holds documents without a namespace and is fed from several; `None` stands for every namespace.
+/// The folder holds documents without a namespace and is fed from several; `None` represents every namespace.
 pub(crate) fn several_namespaces(
     id: &ResourceId,
     namespaces: &BTreeSet<Option<Namespace>>,
 ) -> Refusal {
-    /// How many are named; a person needs two to see the contradiction.
+    /// The most namespaces that the message lists.
     const NAMED: usize = 5;
     let mut names: Vec<&str> = namespaces
         .iter()
@@ -317,7 +315,7 @@ pub(crate) fn folder(id: &ResourceId, issues: &[Refusal]) -> Refusal {
     }
 }
 
-/// Names the object that is refused, also in words.
+/// Adds the object's identity to a refusal and its message.
 pub(crate) fn of_object(id: &ResourceId, mut refusal: Refusal) -> Refusal {
     let name = id.to_string();
     if !refusal.message.contains(&name) {
@@ -327,7 +325,7 @@ pub(crate) fn of_object(id: &ResourceId, mut refusal: Refusal) -> Refusal {
     refusal
 }
 
-/// A build that worked does not any more with the changes before it.
+/// A build that worked fails with the batch's earlier changes.
 pub(crate) fn not_built(kustomization: &RepoPath) -> Refusal {
     let problem = "it does not build with the other changes of the batch".to_owned();
     not_verified(kustomization, problem)
@@ -338,8 +336,8 @@ pub(crate) fn not_read(path: &RepoPath) -> Refusal {
     of_build(
         IssueKind::NonEditableDocument,
         path,
-        "the object is built from a file that is hidden, or that is no YAML by its name".to_owned(),
-        "change the file by hand, or give it a name that ends with .yaml and show it",
+        "the object is built from a file that is ignored or has no YAML extension".to_owned(),
+        "change the file by hand, or give it a .yaml name that is not ignored",
     )
 }
 
@@ -361,7 +359,7 @@ pub(crate) fn broken(kustomization: &RepoPath, problem: &str) -> Refusal {
     )
 }
 
-/// The build would not make what it shall.
+/// The build would not render the desired result.
 pub(crate) fn not_verified(kustomization: &RepoPath, problem: String) -> Refusal {
     of_build(
         IssueKind::KustomizeRenderRefused,
@@ -371,12 +369,12 @@ pub(crate) fn not_verified(kustomization: &RepoPath, problem: String) -> Refusal
     )
 }
 
-/// A patch takes away a field that an object has (RO-3).
+/// A patch takes away a field that an object has.
 pub(crate) fn erased(kustomization: &RepoPath, field: &FieldPath) -> Refusal {
     let mut refusal = of_build(
         IssueKind::KustomizeRenderRefused,
         kustomization,
-        format!("{field} is removed or cut short by a patch, which no live change edits"),
+        format!("{field} is removed or truncated by a patch, and patches are not edited to match live changes"),
         "change the patch by hand",
     );
     if let Some(at) = &mut refusal.at {
@@ -385,13 +383,13 @@ pub(crate) fn erased(kustomization: &RepoPath, field: &FieldPath) -> Refusal {
     refusal
 }
 
-/// Another build would change with the edit (A4.3).
+/// Another build would change with the edit.
 pub(crate) fn fan_in(kustomization: &RepoPath) -> Refusal {
     of_build(
         IssueKind::WriteFanIn,
         kustomization,
         format!("another build, {kustomization}, reads the same file and would change too"),
-        "give each build a file of its own for what shall differ",
+        "give each build its own file for the values that differ",
     )
 }
 
@@ -429,12 +427,12 @@ pub(crate) fn duplicate(id: &ResourceId, document: &Document, other: &Document) 
     }
 }
 
-/// A file cannot be listed, so nobody would build it (RG-5).
+/// A file cannot be added to its kustomization, so it would never be built.
 pub(crate) fn unlistable(kustomization: &RepoPath, problem: &Unlistable) -> Refusal {
     let mut refusal = of_build(
         IssueKind::NonEditableDocument,
         kustomization,
-        format!("the list of files cannot be changed: {problem}"),
+        format!("the kustomization's resources list cannot be changed: {problem}"),
         "change resources by hand",
     );
     if let Some(at) = &mut refusal.at {
@@ -471,7 +469,7 @@ pub(crate) fn ambiguous(id: &ResourceId, roots: &[&FolderPath]) -> Refusal {
         at: None,
         actor: Actor::Platform,
         message: format!(
-            "{id} has no place: the folder covers several builds, {}",
+            "cannot choose a file for {id}: the folder covers several builds, {}",
             names.join(", ")
         ),
         remedy: "point spec.path at one of them, and give each of the others a target of its own"
@@ -479,7 +477,7 @@ pub(crate) fn ambiguous(id: &ResourceId, roots: &[&FolderPath]) -> Refusal {
     }
 }
 
-/// A folder that is to be built would get a file that nothing builds (RG-7).
+/// A folder that is to be built would get a file that nothing builds.
 pub(crate) fn unrendered(id: &ResourceId, path: &RepoPath, root: &FolderPath) -> Refusal {
     Refusal {
         code: RefusalCode::UnrenderedPlacement,

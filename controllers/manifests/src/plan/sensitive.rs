@@ -1,4 +1,4 @@
-//! What the document of a sensitive object should say, as far as it can be read.
+//! Computes the desired content of a sensitive object's document from the parts that are readable.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -10,7 +10,7 @@ use super::wanted::wanted;
 use crate::fidelity::divergences;
 use crate::yaml::{self, FieldPath, Step};
 
-/// Where a token stands that the live object does not hold. It has no value, so that none can be told.
+/// The location of a token that the live object lacks. It has no value, so none can leak.
 pub(super) struct Token {
     pub(super) field: FieldPath,
     pub(super) has_live_value: bool,
@@ -23,8 +23,8 @@ pub(super) fn wanted_open(held: &Value, object: &DesiredObject, defaults: &Defau
     value
 }
 
-/// Returns the value that a sealed document should have which no key opens: the content of the object, under the
-/// version and metadata and in the form that the document shows. No ciphertext gets into it.
+/// Returns the desired value of a document that no available key decrypts: the object's content, with the document's
+/// version, metadata and form. It contains no ciphertext.
 pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Defaults) -> Value {
     let mut clear = wanted(&clear_part(held).unwrap_or_default(), object, defaults);
     let mut value = object.value();
@@ -42,8 +42,8 @@ pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Def
     value
 }
 
-/// Gives a new sealed document the metadata of the plain one that it replaces (D20). The namespace is a matter of the
-/// new place, and a copy of what was last applied would be the secret in plain text.
+/// Copies the metadata of a plaintext document to its encrypted replacement, except the namespace, which depends on the
+/// new path, and the last-applied annotation, which would contain the secret in plaintext.
 pub(super) fn inherit_metadata(
     value: &mut Map<String, Value>,
     plain: &Value,
@@ -65,8 +65,8 @@ pub(super) fn inherit_metadata(
     }
 }
 
-/// Returns the tokens that writing the wanted value would lose (RT-1). One in the namespace does not count: a
-/// build overwrote it, or this would not be the object's document (RT-2).
+/// Returns the tokens that writing the wanted value would lose. One in the namespace does not count: a build overwrote
+/// it, or this would not be the object's document.
 pub(super) fn lost_tokens<'a>(held: &'a Value, wanted: &'a Value) -> impl Iterator<Item = Token> {
     let namespace = FieldPath::of_keys(&["metadata", "namespace"]);
     divergences(held, wanted)
@@ -78,7 +78,7 @@ pub(super) fn lost_tokens<'a>(held: &'a Value, wanted: &'a Value) -> impl Iterat
         })
 }
 
-/// Says whether a build gives a field another value than is wanted, as far as that can be read. Metadata that is only
+/// Whether a build gives a field another value than is wanted, as far as that can be read. Metadata that is only
 /// missing does not count: an object that was made in the cluster lacks it until the folder is applied.
 pub(super) fn is_overridden(built: &Value, wanted: &Value, field: &FieldPath) -> bool {
     let [built, wanted] = [built, wanted].map(|value| {

@@ -1,9 +1,9 @@
-//! What is no difference although it is not equal (D27).
+//! Discards differences that come only from API server defaulting and normalization.
 //!
-//! The document and the live value are walked together with what is known of their type. Out of the value goes
-//! what the server filled in and the document does not write; into it comes what the document writes and the
-//! server drops, and the document's spelling of what is the same. What is new in the object is stripped of
-//! defaults too, so that an added container shows what a person wrote and not what the server made of it.
+//! The document and the live value are traversed together with their type's defaults. Defaults that the document omits
+//! are removed from the value; fields that the server drops, and the document's notation for equivalent values, are
+//! copied into it. New parts of the object lose their defaults too, so an added container shows only what its author
+//! wrote.
 
 use model::ServedType;
 use serde_json::{Map, Value};
@@ -34,14 +34,14 @@ const CHOICES: [&str; 1] = ["emptyDir"];
 /// What of the metadata of a custom kind, and of objects inside it, the server treats as it does in every kind.
 const TYPED_METADATA: [&str; 4] = ["annotations", "finalizers", "labels", "ownerReferences"];
 
-/// Where the walk is, and what is known there.
+/// A position in the traversal, with its known defaults.
 #[derive(Clone, Copy)]
 pub(super) struct Cursor<'a> {
     whole: Whole,
     slot: Option<&'a Slot>,
     shape: Option<&'a Shape>,
     /// Whether the server stores what it is given, as of a custom kind outside of its metadata: it makes no null and
-    /// drops nothing for being empty (decision 19).
+    /// drops nothing for being empty.
     is_verbatim: bool,
     /// Whether this is an entry of a map whose keys are free.
     is_entry: bool,
@@ -97,7 +97,7 @@ impl<'a> Cursor<'a> {
             .or_else(|| self.whole.fills(shape, key, live))
     }
 
-    /// Says whether the server puts exactly this where nothing is given.
+    /// Whether the server puts exactly this where nothing is given.
     fn is_filled(self, key: &str, live: &Value, depends: Option<&Filled>) -> bool {
         let field = self.field(key);
         // The server makes up no key of a map, whatever default its entries have.
@@ -112,7 +112,7 @@ impl<'a> Cursor<'a> {
             || default.is_some_and(|default| yaml::same(default, live))
     }
 
-    /// Says whether the server takes the value for one that is not given.
+    /// Whether the server takes the value for one that is not given.
     fn drops(self, held: &Value) -> bool {
         let dropped = self.slot.is_some_and(|slot| slot.dropped);
         match held {
@@ -132,7 +132,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Brings the value as close to the document as it can come without meaning something else.
+/// Makes the value as similar to the document as possible without changing its meaning.
 pub(super) fn settle(document: &Value, value: &mut Value, place: Cursor<'_>) {
     match (document, &mut *value) {
         (Value::Object(held), Value::Object(map)) => {
@@ -200,7 +200,7 @@ pub(super) fn counterparts(
     yaml::pairs(&plain(held), &plain(items), &similar)
 }
 
-/// Leaves of a value what tells it apart: no defaults, nothing that says nothing, and one spelling of each text.
+/// Normalizes a value for comparison: no defaults, no empty values, canonical notation.
 fn make_plain(value: &mut Value, place: Cursor<'_>) {
     match value {
         Value::Object(map) => {
@@ -285,8 +285,8 @@ fn loses_field(held: &Map<String, Value>, live: &Map<String, Value>) -> bool {
         .any(|(key, own)| !own.is_null() && !live.contains_key(key))
 }
 
-/// Returns a map without the entries that the server filled in; nothing when no other is left and the document
-/// has no such map.
+/// Returns a map without the entries that the server filled in; `None` if no other is left and the document has no such
+/// map.
 fn without_entries(
     live: &Value,
     own: Option<&Value>,
@@ -308,8 +308,8 @@ fn without_entries(
     (own.is_some() || !left.is_empty()).then_some(Value::Object(left))
 }
 
-/// Returns a list without the items that admission added, and the absence of the list when no other is left;
-/// nothing when there are none.
+/// Returns a list without the items that admission added, and the absence of the list when no other is left; `None` if
+/// there are none.
 fn without_additions(
     key: &str,
     live: &Value,
@@ -334,7 +334,7 @@ fn without_additions(
     Some((own.is_some() || !left.is_empty()).then_some(Value::Array(left)))
 }
 
-/// Says whether the server drops what the document holds, because it says nothing.
+/// Whether the server drops what the document holds, because it says nothing.
 fn means_nothing(key: &str, held: &Value, place: Cursor<'_>) -> bool {
     let by_its_name = match held {
         Value::Array(items) => items.is_empty(),

@@ -1,8 +1,8 @@
-//! Documents that come and go, with the lists of kustomizations that they come into and go out of.
+//! Adds and removes documents, together with their kustomization entries.
 //!
-//! A new file is listed by the kustomization above it and a file that goes is listed no more, in the same commit (RG-2,
-//! DL-6). What the builds make then is compared with what they made before: the objects that go are gone, those that
-//! come are as they are live, and nothing else moves (RV-2, RV-3, DL-9).
+//! A new file is listed in the kustomization above it, and a deleted file is unlisted, in the same commit. The builds
+//! are then compared with their earlier output: removed objects must be gone, added ones must match the live objects,
+//! and nothing else may change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::kustomize::overlay::Overlay;
 use crate::kustomize::register::{governing, listing, new_root, relist};
 use crate::kustomize::supplier::{Supply, supplier};
 
-/// The work on files, and the sealed ones.
+/// The actions on plain and encrypted files.
 pub(super) struct Work {
     pub(super) files: BTreeMap<RepoPath, FileWork>,
     pub(super) encrypted: BTreeMap<RepoPath, (ResourceId, EncryptedBytes)>,
@@ -31,7 +31,7 @@ pub(super) struct Work {
     pub(super) built: BTreeSet<ResourceId>,
 }
 
-/// Files as they become.
+/// The new file contents.
 #[derive(Default)]
 pub(super) struct Written {
     pub(super) contents: BTreeMap<RepoPath, FileContent>,
@@ -51,8 +51,8 @@ impl Work {
 }
 
 impl Planner<'_, '_> {
-    /// Does the work on files; what cannot be done is decided anew as refused. Objects that cannot all land land one
-    /// by one (RV-8).
+    /// Applies the actions to the files and refuses what fails. Objects that cannot be written together are tried one
+    /// by one.
     pub(super) fn write_files(
         &mut self,
         work: Work,
@@ -86,7 +86,7 @@ impl Planner<'_, '_> {
         Ok(written.contents)
     }
 
-    /// Says whether anything builds the folder, or will.
+    /// Whether anything builds the folder, or will.
     pub(super) fn is_built(&mut self) -> Result<bool, ReadError> {
         Ok(!self.folder.builds().is_empty() || self.makes_root() || self.has_readers()?)
     }
@@ -162,8 +162,8 @@ impl Planner<'_, '_> {
         })
     }
 
-    /// Brings the lists of kustomizations to the files that come and go. Answers with the kustomization that is made
-    /// for a folder that is to have one and has none (RG-6).
+    /// Updates kustomizations for added and removed files. Returns the new kustomization, if the folder needs one and
+    /// has none.
     fn relist(
         &mut self,
         written: &mut Written,
@@ -223,12 +223,12 @@ impl Planner<'_, '_> {
         Ok(Ok(created))
     }
 
-    /// Says whether a kustomization is made for the first file that none governs.
+    /// Whether a kustomization is made for the first file that none governs.
     pub(super) fn makes_root(&self) -> bool {
         self.policy.placement.use_kustomize() == Some(true) && self.folder.builds().is_empty()
     }
 
-    /// Returns what builds shall make differently once the files are written.
+    /// Returns the expected changes to the builds once the files are written.
     fn expected<'w>(
         &self,
         ids: impl Iterator<Item = &'w ResourceId>,
@@ -354,7 +354,7 @@ impl Planner<'_, '_> {
         Ok(None)
     }
 
-    /// Returns the line that a line of a changed file is now, for a person who looks at the file as it is.
+    /// Maps a line of a changed file to its line in the committed file, which is what the user sees.
     fn line_now(&mut self, supply: &Supply, changed: &Changes) -> Result<Option<u32>, ReadError> {
         let Some(Some(bytes)) = changed.get(&supply.path) else {
             return Ok(Some(supply.line));

@@ -733,7 +733,7 @@ fn a_declared_path_takes_all_new_objects_and_no_old_one() {
             ..
         }
     )));
-    // PL-17: what is placed stays, whatever the templates say later.
+    // A placed document stays where it is, even if the templates change.
     policy.placement = crate::Placement::default();
     let (_, later) = applied(
         &after,

@@ -1,4 +1,4 @@
-//! The files that a plan touches, read when they are needed.
+//! A lazy cache of the files that a plan touches.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use crate::folder::Document;
 
 use crate::yaml::{self, FieldLines, FieldPath};
 
-/// How many bytes of text are kept for the next question.
+/// The maximum number of cached bytes.
 const KEPT: usize = 32 << 20;
 
 /// Reads files of a tree, and keeps some of them.
@@ -29,9 +29,9 @@ pub(crate) struct Texts<'a> {
 pub(crate) struct OpenFile {
     /// The text, or `None` where there is no file.
     pub(crate) text: Option<String>,
-    /// What its documents say.
+    /// Its parsed documents.
     pub(crate) values: Vec<Value>,
-    /// Where they say it, found when it is asked for.
+    /// The lines of their fields, computed on demand.
     places: OnceLock<Option<FieldLines>>,
 }
 
@@ -97,13 +97,13 @@ impl<'a> Texts<'a> {
         Ok(open)
     }
 
-    /// Reads a file as these bytes from now on, or as none.
+    /// Overrides a file's content for later reads; `None` deletes it.
     pub(crate) fn replace(&mut self, path: &RepoPath, bytes: Option<&[u8]>) {
         let open = bytes.map_or_else(OpenFile::default, |bytes| OpenFile::of(path, bytes));
         self.replaced.insert(path.clone(), Arc::new(open));
     }
 
-    /// Reads a file as it is again.
+    /// Drops the override of a file.
     pub(crate) fn restore(&mut self, path: &RepoPath) {
         self.replaced.remove(path);
     }

@@ -1,4 +1,4 @@
-//! Objects that can be planned once they are read in the version of their document (D58).
+//! Finds refused objects that can be planned once they are read in their document's API version.
 
 use std::sync::Arc;
 

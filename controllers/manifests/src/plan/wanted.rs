@@ -1,9 +1,8 @@
-//! What a document should say, given what it says and what its object is.
+//! Computes a document's desired content from its current content and the live object.
 //!
-//! The object decides (ED-3), with four exceptions. What sanitising takes out of a live object is never added
-//! to a document and never removed from one; where the document holds a field that a person may set too, it is
-//! compared (D20). A default that the document does not write out is not added, and the document's own spelling
-//! of a value is kept (D27, in `settle`). Replicas that an autoscaler set are no difference (D27a).
+//! The live object wins, with four exceptions. Fields that sanitizing strips are neither added nor removed, though one
+//! that users may also set is compared if the document has it. Defaults that the document omits are not added. The
+//! document's notation for a value is kept (see `settle`). Replica counts set by an autoscaler are ignored.
 
 use model::sanitize::{
     SERVER_OWNED_METADATA, is_aggregated_role, is_bookkeeping_annotation, is_bookkeeping_label,
@@ -183,7 +182,7 @@ fn put_withheld(
     }
 }
 
-/// Returns the field that an autoscaler has taken over, where the document says something else (D27a).
+/// Returns the field that an autoscaler has taken over, where the document says something else.
 pub(crate) fn scaled(path: &RepoPath, held: &Value, desired: &DesiredObject) -> Option<Scaled> {
     let value = desired.value();
     desired.filled().iter().find_map(|field| {

@@ -1,4 +1,4 @@
-//! What the API server makes of a document is no difference to it (D27).
+//! API server defaulting and normalization do not count as differences.
 //!
 //! `documents.yaml` holds documents as people write them, `live.jsonl` what a real API server returned for them,
 //! one object a line. Only Services kept their managed fields there: nothing else is read from those of the others.

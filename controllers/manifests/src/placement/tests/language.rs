@@ -65,12 +65,12 @@ fn nothing_else_is_a_variable() {
         ("{}.yaml", "is not a variable"),
         ("{annotation:a}.yaml", "use a label"),
         ("{namespaceOrCluster}/{name}.yaml", "write {namespace}"),
-        ("{label:}.yaml", "is not the key of a label"),
+        ("{label:}.yaml", "is not a valid label key"),
         ("{label}.yaml", "is not a variable"),
-        ("{label:a b}.yaml", "is not the key of a label"),
-        ("{name.yaml", "no partner"),
-        ("name}.yaml", "no partner"),
-        ("{a{name}}.yaml", "no partner"),
+        ("{label:a b}.yaml", "is not a valid label key"),
+        ("{name.yaml", "unmatched brace"),
+        ("name}.yaml", "unmatched brace"),
+        ("{a{name}}.yaml", "unmatched brace"),
     ] {
         let faults = faults(template);
         assert!(faults[0].contains(part), "{template}: {faults:?}");
@@ -211,10 +211,10 @@ fn a_template_is_the_relative_path_of_a_yaml_file() {
         ("", "is empty"),
         (" ", "is empty"),
         ("/{name}.yaml", "begins with a slash"),
-        ("../{name}.yaml", "would leave"),
-        ("a/../{name}.yaml", "would leave"),
-        ("./{name}.yaml", "would leave"),
-        ("a//{name}.yaml", "two slashes"),
+        ("../{name}.yaml", "is not allowed"),
+        ("a/../{name}.yaml", "is not allowed"),
+        ("./{name}.yaml", "is not allowed"),
+        ("a//{name}.yaml", "two consecutive slashes"),
         ("a\\{name}.yaml", "backslashes"),
         ("a\n{name}.yaml", "control characters"),
         (".git/{name}.yaml", ".git"),
@@ -223,9 +223,9 @@ fn a_template_is_the_relative_path_of_a_yaml_file() {
         ("{name}.yaml/", "does not end in .yaml"),
         ("a.yaml{name}", "does not end in .yaml"),
         ("{label:x|a.yaml}", "does not end in .yaml"),
-        ("{namespace}/kustomization.yaml", "a meaning of its own"),
-        ("{namespace}/.sops.yaml", "a meaning of its own"),
-        ("{name}/{sensitiveSuffix}", "a meaning of its own"),
+        ("{namespace}/kustomization.yaml", "is reserved"),
+        ("{namespace}/.sops.yaml", "is reserved"),
+        ("{name}/{sensitiveSuffix}", "is reserved"),
     ] {
         let faults = faults(bad);
         assert!(

@@ -1,10 +1,9 @@
-//! What the API server fills in by itself, drops, or spells in its own way (D27).
+//! API server defaulting: the values that it fills in, drops or normalizes.
 //!
-//! The built-in kinds come from a record that `cargo xtask generate` takes from a real API server; custom kinds
-//! come from the schema of their CRD. What depends on other fields is no data and stands in `dependent`.
+//! Defaults of built-in kinds are recorded from a real API server by `cargo xtask generate`; those of custom kinds come
+//! from the CRD's schema. Defaults that depend on other fields are code, in `dependent`.
 //!
-//! Reading order: `shape` is the tree that a document is walked with, `record` reads the built-in kinds into
-//! it, `crd` the custom ones.
+//! Reading order: `shape` (the tree of defaults), `record` (built-in kinds), `crd` (custom kinds).
 
 mod crd;
 pub mod record;
@@ -20,7 +19,7 @@ use serde_json::Value;
 
 pub(crate) use shape::{Shape, Slot, Spelling};
 
-/// What one API server, version 1.36, answers for every kind that it brings along.
+/// The defaults of all built-in kinds, recorded from API server 1.36.
 static BUILTIN: LazyLock<Defaults> = LazyLock::new(|| {
     let types = record::read(include_str!("../../../data/defaults.jsonl"))
         .expect("because a test reads the record that is compiled in");
@@ -32,25 +31,25 @@ static BUILTIN: LazyLock<Defaults> = LazyLock::new(|| {
 /// The shape of each type, by the version that it is served in.
 type Types = BTreeMap<TypeId, BTreeMap<String, Arc<Shape>>>;
 
-/// The defaults of each type: a field that a document lacks, and whose live value is the default, is no
-/// difference. A type that is not known has no defaults, so that every live field counts.
+/// The defaults of each type. A field that a document omits is not a difference if its live value is the default. An
+/// unknown type has no defaults, so every live field counts.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Defaults {
     types: Arc<Types>,
 }
 
 impl Defaults {
-    /// Knows every kind that the API server brings along.
+    /// Returns the defaults of all built-in kinds.
     pub fn builtin() -> Self {
         BUILTIN.clone()
     }
 
-    /// Says whether both know the same, at no cost: two that were read apart are not the same to it.
+    /// A cheap identity comparison: equal defaults that were loaded separately compare as different.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.types, &other.types)
     }
 
-    /// Adds the kind that a CRD defines, in every version that it serves. What is no CRD adds nothing.
+    /// Adds the kind that a CRD defines, in every version that it serves. What is not a CRD adds nothing.
     pub fn add_crd(&mut self, crd: &Value) {
         let Some((type_id, versions)) = crd::shapes(crd) else {
             return;
@@ -74,7 +73,7 @@ impl Defaults {
         }
     }
 
-    /// Says whether a type is of a group that the API server does not bring along.
+    /// Whether a type's group is not built into the API server.
     pub(crate) fn is_custom(type_id: &TypeId) -> bool {
         !BUILTIN
             .types

@@ -1,8 +1,8 @@
-//! The record of an API server's defaults as text: one JSON object a line, so that a change is read as a diff.
+//! The file format of recorded defaults: one JSON object per line, so that changes are easy to diff.
 //!
-//! A line says something about one place: either which shape a type has, or what is known of a path below a
-//! shape. Shapes are the schemas of the API server's OpenAPI documents, so the many kinds that hold a pod share
-//! its lines. Where one schema behaves differently in two kinds, its second shape has `~2` behind its name.
+//! A line either assigns a shape to a type or describes a path within a shape. Shapes are the API server's OpenAPI
+//! schemas, so all kinds that embed a pod share its lines. If a schema behaves differently in two kinds, its second
+//! shape has the suffix `~2`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub struct Line {
     /// How else the value may be written.
     #[serde(default, skip_serializing_if = "is_exact")]
     pub spelling: Spelling,
-    /// The shape of what stands there.
+    /// The shape of the value at this path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shape: Option<String>,
 }
@@ -75,19 +75,19 @@ mod given {
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
     /// A line is not what [`Line`] describes.
-    #[error("line {line} of the record of defaults cannot be read")]
+    #[error("line {line} of the recorded defaults cannot be parsed")]
     Line {
-        /// The line, counted from 1.
+        /// The line (1-based).
         line: usize,
         /// What is wrong with it.
         #[source]
         source: serde_json::Error,
     },
     /// A line names a shape that no line describes, or that is part of itself.
-    #[error("the record of defaults has no shape {0}, or it contains itself")]
+    #[error("shape {0} of the recorded defaults is missing or recursive")]
     Shape(String),
     /// A type is not written as `group/version resource`.
-    #[error("the record of defaults names a type {0} that is not one")]
+    #[error("the recorded defaults name an invalid type {0}")]
     Type(String),
 }
 

@@ -1,4 +1,4 @@
-//! The tree that a document is walked with: one node for each place where something is known.
+//! The tree of known defaults, traversed together with a document.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// What is known of the fields, items or entries below one value.
+/// The known defaults of a value's fields, items or entries.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Shape {
     /// The name of the schema, by which defaults that depend on other fields are found. Empty where it has none.
@@ -18,7 +18,7 @@ pub(crate) struct Shape {
     pub(crate) entries: Option<Slot>,
 }
 
-/// What is known of one place.
+/// The defaulting and normalization rules of one position.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Slot {
     /// What the server puts here when nothing is given.
@@ -29,7 +29,7 @@ pub(crate) struct Slot {
     pub(crate) below: Option<Arc<Shape>>,
 }
 
-/// How a value may be written in more than one way.
+/// The equivalent notations of a value.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Spelling {
@@ -50,14 +50,14 @@ impl Shape {
         self.fields.get(key).or(self.entries.as_ref())
     }
 
-    /// Says whether nothing is known.
+    /// Whether nothing is known.
     pub(crate) fn is_empty(&self) -> bool {
         self.fields.is_empty() && self.items.is_none() && self.entries.is_none()
     }
 }
 
 impl Slot {
-    /// Says whether nothing is known.
+    /// Whether nothing is known.
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }

@@ -123,12 +123,12 @@ fn a_record_that_is_broken_is_refused_with_its_place() {
     let message = |text: &str| record::read(text).unwrap_err().to_string();
     assert_eq!(
         message("{\"of\":\"v1 pods\"}\nx"),
-        "line 2 of the record of defaults cannot be read"
+        "line 2 of the recorded defaults cannot be parsed"
     );
     assert_eq!(
         message(
             "{\"of\":\"v1 pods\",\"shape\":\"Pod\"}\n{\"of\":\"Pod\",\"at\":\"x\",\"shape\":\"Pod\"}"
         ),
-        "the record of defaults has no shape Pod, or it contains itself"
+        "shape Pod of the recorded defaults is missing or recursive"
     );
 }

@@ -1,4 +1,4 @@
-//! Explanations for objects that builds make: the input that gives each field its value.
+//! Explanations for built objects: finds the input that supplies each field.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::kustomize::change::way_in;
 use crate::kustomize::supplier::{Supply, SupplyKind, supplier};
 use crate::yaml::{self, Step};
 
-/// Explains the refusal of an object that a build makes.
+/// Explains the refusal of an object that a build renders.
 pub(super) fn explain_made(
     (object, refusal): (&Arc<DesiredObject>, &Refusal),
     made: &Made,
@@ -71,7 +71,7 @@ pub(super) fn explain_made(
     })
 }
 
-/// Returns the position of the difference that the refusal is about: the one that stands where it says, or the first.
+/// Returns the index of the difference at the refusal's location, or of the first one.
 fn blamed(refusal: &Refusal, supplies: &[Option<Supply>]) -> Option<usize> {
     let at = refusal.at.as_ref();
     let is_there = |supply: &Option<Supply>| {

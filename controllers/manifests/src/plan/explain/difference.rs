@@ -11,24 +11,24 @@ use crate::yaml::{self, FieldPath, Way};
 /// One field that a refusal is about.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Difference {
-    /// The field, such as `spec.replicas`; nothing where fields are not told apart.
+    /// The field, such as `spec.replicas`; `None` if differences are not reported by field.
     pub field: Option<String>,
-    /// The file that says it, where that is not the object's document.
+    /// The file that supplies it, if that is not the object's document.
     pub path: Option<RepoPath>,
-    /// The line that says it, or that of the nearest thing above it, counted from 1.
+    /// The line of the field or of its nearest ancestor (1-based).
     pub line: Option<u32>,
-    /// What the folder says.
+    /// The value in Git.
     pub expected: ShownValue,
-    /// What the object says.
+    /// The value in the live object.
     pub live: ShownValue,
 }
 
-/// A value, as far as it may be told.
+/// A value in an explanation, possibly redacted.
 #[derive(Clone, PartialEq)]
 pub enum ShownValue {
-    /// There is none.
+    /// The field is not set.
     Absent,
-    /// This one.
+    /// The field's value.
     Value(Value),
     /// It is a secret, or may be one.
     Withheld,

@@ -1,4 +1,4 @@
-//! The smallest change that lifts a refusal: candidates in order, of which the first that helps is told.
+//! Finds the smallest change that resolves a refusal, by trying candidates in order.
 
 use model::{
     Actor, DesiredObject, IssueKind, ReadError, Refusal, RefusalCode, RefusalScope, RepoPath,
@@ -23,7 +23,7 @@ const TEMPLATES: [&str; 2] = [
     "{namespace}/{group}/{resource}-{name}{sensitiveSuffix}",
 ];
 
-/// For more refusals than this no fix is looked for: each costs a plan, and nobody reads them all.
+/// The maximum number of refusals to find fixes for, since each costs a plan.
 const MOST: usize = 20;
 
 /// Finds fixes for the refusals of one plan.
@@ -75,7 +75,7 @@ impl<'a> Fixes<'a> {
         }
     }
 
-    /// Proposes a text for a file that an object is built from, where the object lands with it.
+    /// Proposes a string for a file that an object is built from, where the object lands with it.
     pub(super) fn of_input(
         &mut self,
         path: &RepoPath,
@@ -117,7 +117,7 @@ impl<'a> Fixes<'a> {
             }
             RefusalCode::IgnoreShadowsManagedPath => self.unhide(case, folder),
             RefusalCode::MultipleSourceNamespaces => Ok(Some(setting(
-                "leave spec.serializeNamespace out, so that each document carries its namespace",
+                "unset spec.serializeNamespace, so that each document includes its namespace",
                 "spec.serializeNamespace",
                 None,
             ))),
@@ -166,7 +166,7 @@ impl<'a> Fixes<'a> {
         Ok(None)
     }
 
-    /// Brings one path back into sight, or takes out the pattern that hides it.
+    /// Re-includes one path, or removes the pattern that ignores it.
     fn unhide(
         &mut self,
         case: &Case<'_>,
@@ -192,7 +192,7 @@ impl<'a> Fixes<'a> {
             text: with_line(&text, &line),
         };
         let less = Candidate {
-            action: format!("take line {} out of {rules}", shadow.line),
+            action: format!("remove line {} from {rules}", shadow.line),
             text: without_line(&text, shadow.line),
         };
         for Candidate { action, text } in [more, less] {
@@ -216,7 +216,7 @@ impl<'a> Fixes<'a> {
             let action = format!("declare {resource} sensitive with {name}");
             return Some(setting(action, name, Some(resource)));
         }
-        // Why a sealed document cannot be written is told by the refusal; no setting of the target helps.
+        // Why a encrypted document cannot be written is reported by the refusal; no setting of the target helps.
         (!self.ground.can_encrypt).then(|| {
             setting(
                 "name the age recipients in spec.encryption.age.recipients of the target, and turn encryption on",
@@ -256,7 +256,7 @@ impl<'a> Fixes<'a> {
         Ok(None)
     }
 
-    /// Says whether an object would get a path of its own. One that has to be sealed cannot be tried out.
+    /// Whether an object would get a path of its own. One that has to be encrypted cannot be tried out.
     fn is_free(&self, object: &DesiredObject, policy: &Policy, folder: AcceptedFolder<'_>) -> bool {
         let site = Site {
             folder: &policy.folder,
@@ -290,7 +290,7 @@ impl<'a> Fixes<'a> {
 
             (IssueKind::IgnoreShadowsManaged, Some(line)) => {
                 let text = without_line(&self.text(&at.path)?.unwrap_or_default(), line);
-                let action = format!("take line {line} out of {}", at.path);
+                let action = format!("remove line {line} from {}", at.path);
                 self.lifts(&at.path, action, Some(text), issues)
             }
             _ => Ok(None),
@@ -327,7 +327,7 @@ impl<'a> Fixes<'a> {
         Ok(hides.then(|| self.file(&rules, action, Some(text))))
     }
 
-    /// Takes out the document whose name stands in a line.
+    /// Removes the document whose name is in a line.
     fn remove(
         &mut self,
         path: &RepoPath,
@@ -350,7 +350,7 @@ impl<'a> Fixes<'a> {
         let Ok(text) = yaml::remove(&text, &[document.index]) else {
             return Ok(None);
         };
-        let action = format!("take out the document in line {} of {path}", document.line);
+        let action = format!("remove the document in line {} of {path}", document.line);
         self.lifts(path, action, Some(text), issues)
     }
 }
@@ -365,7 +365,7 @@ fn setting(action: impl Into<String>, name: &str, value: Option<String>) -> Fix 
     }
 }
 
-/// Wishes for one object alone what the batch wished for it.
+/// Returns the batch's intent for one object.
 fn intent(case: &Case<'_>) -> Intent {
     match case.wish {
         DesiredChange::Upsert(object) => Intent::Upsert(object.clone()),
@@ -384,13 +384,13 @@ fn resource(object: &DesiredObject) -> String {
     }
 }
 
-/// Adds a line to a text.
+/// Adds a line to a string.
 fn with_line(text: &str, line: &str) -> String {
     let is_open = !text.is_empty() && !text.ends_with('\n');
     format!("{text}{}{line}\n", if is_open { "\n" } else { "" })
 }
 
-/// Takes a line, counted from 1, out of a text.
+/// Takes a line (1-based), out of a string.
 fn without_line(text: &str, line: u32) -> String {
     let lines = (1..).zip(text.split_inclusive('\n'));
     lines

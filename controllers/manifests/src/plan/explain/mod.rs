@@ -1,12 +1,11 @@
-//! Refusals in full: what the folder says, what is live, the line that says it, and what would lift them (E5).
+//! Explains refusals: the values in Git and in the cluster, the supplying line, and a fix.
 //!
-//! A [`Refusal`] goes into conditions, events and logs, and holds no content of an object. An [`Explanation`] does,
-//! for the person who asked, so it is made in [`Mode::Explain`](super::Mode) only, after the plan and from the same
-//! values; nothing here decides anything. A change that is proposed was tried first, by planning with it, wherever
-//! that can be told.
+//! A [`Refusal`] appears in conditions, Events and logs, so it has no object content. An [`Explanation`] does, so it is
+//! computed only in [`Mode::Explain`](super::Mode), after planning and from the same values. It never affects a
+//! decision. Where possible, a proposed fix is verified by planning with it.
 //!
-//! Reading order: [`Explanation`], `difference` (the fields), `built` (objects that builds make), `fix` (what to propose), `rewrite` (other
-//! texts of a document), `trial` (whether it helps).
+//! Reading order: [`Explanation`], `difference` (fields), `built` (built objects), `fix` (proposals), `rewrite`
+//! (candidate documents), `trial` (verification).
 
 mod built;
 mod difference;
@@ -35,7 +34,7 @@ pub use difference::{Difference, ShownValue};
 use difference::{Gap, gaps};
 use fix::Fixes;
 
-/// What a plan can say about its refusals. Empty in every mode but the one that explains.
+/// The explanations of a plan's refusals. Empty unless the mode is `Explain`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Explanations {
     /// The refused objects, each explained.
@@ -44,31 +43,31 @@ pub struct Explanations {
     pub issues: Vec<Explanation>,
 }
 
-/// What a refusal leaves out.
+/// The details of a refusal, which may include object content.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Explanation {
-    /// The fields that it is about: what stands in the way, or else all that the edit would have changed.
+    /// The fields that block the write, or else all that the edit would have changed.
     pub differences: Vec<Difference>,
-    /// What gives the first of them its value now, or rules the object out.
+    /// The line that supplies the first of them, or that excludes the object.
     pub supplier: Option<Supplier>,
-    /// The smallest change that is known to lift the refusal. It is looked for at the first twenty refusals only.
+    /// The smallest change known to resolve the refusal. Computed for the first twenty refusals only.
     pub fix: Option<Fix>,
 }
 
 /// The line that supplies a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Supplier {
-    /// What it is.
+    /// The kind of supplier.
     pub kind: SupplierKind,
     /// Its file.
     pub path: RepoPath,
-    /// The line, counted from 1.
+    /// The line (1-based).
     pub line: u32,
-    /// The field that it gives a value, where it is one.
+    /// The field that it supplies, if any.
     pub field: Option<String>,
 }
 
-/// What can supply a value.
+/// The kinds of supplier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SupplierKind {
     /// A field of a document.
@@ -80,7 +79,7 @@ pub enum SupplierKind {
 }
 
 impl SupplierKind {
-    /// Returns the word that programs read.
+    /// Returns the machine-readable name.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Document => "document",
@@ -90,7 +89,7 @@ impl SupplierKind {
     }
 }
 
-/// A change that lifts a refusal.
+/// A change that resolves a refusal.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fix {
     /// What to do, in a sentence without content of the object.
@@ -108,12 +107,12 @@ pub enum Change {
     Setting {
         /// Its name.
         name: String,
-        /// Its new value; nothing where it is to be left out.
+        /// Its new value; `None` if it is to be left out.
         value: Option<String>,
     },
 }
 
-/// What was planned, and on what.
+/// The inputs and result of a plan.
 #[derive(Clone, Copy)]
 pub(super) struct PlanContext<'a> {
     pub(super) tree: FileTree<'a>,
@@ -129,7 +128,7 @@ struct Case<'a> {
     id: &'a ResourceId,
     document: Option<&'a Document>,
     open: &'a OpenFile,
-    /// What the document says, and what it would have to say.
+    /// The document's current and desired content.
     values: Option<(&'a Value, &'a Value)>,
 }
 
@@ -223,7 +222,7 @@ fn explain_object(
     })
 }
 
-/// Returns the fields that a refusal is about. Those of what is secret, or encrypted, are not told apart.
+/// Returns the fields that a refusal concerns. Sensitive and encrypted content is not broken down by field.
 fn differences(case: &Case<'_>) -> Vec<Difference> {
     let Some(document) = case.document else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! A document written so that its object can land: one reason for a refusal after the other taken out of the text.
+//! Candidate rewrites of a document that remove the causes of a refusal.
 
 use std::iter::once_with;
 
@@ -8,14 +8,13 @@ use super::{Case, other_version};
 use crate::fidelity::divergences;
 use crate::yaml::{self, FieldPath, RepairKind, Step};
 
-/// A text that a file could have, and what makes the difference.
+/// A proposed file content, with a description of the change.
 pub(super) struct Candidate {
     pub(super) action: String,
     pub(super) text: String,
 }
 
-/// Returns the texts that take one thing out of the way, the smallest change first, and behind them the one that
-/// takes out everything. Each is made when it is asked for.
+/// Lazily yields candidates that each remove one obstacle, smallest first, then one that removes all.
 pub(super) fn candidates<'a>(case: &'a Case<'a>) -> impl Iterator<Item = Candidate> + 'a {
     let known = case.open.text.as_deref().zip(case.values);
     // These rewrites replace whole YAML documents, so none applies to an item of a List.
@@ -50,7 +49,7 @@ impl Rewrite<'_> {
         document.map_or_else(String::new, |document| document.path.to_string())
     }
 
-    /// Writes the live values over the tokens that stand for them, and takes out what the live object lacks.
+    /// Writes the live values over the tokens that represent them, and takes out what the live object lacks.
     fn written_out(&self, text: &str, held: &Value) -> Option<Candidate> {
         let tokens = divergences(held, self.live);
         let mut value = held.clone();
@@ -70,7 +69,7 @@ impl Rewrite<'_> {
         }
         let actions = [
             ("write the live value out", written),
-            ("take out what the live object lacks", missing),
+            ("remove the fields that the live object lacks", missing),
         ];
         let actions: Vec<String> = actions
             .iter()
@@ -81,7 +80,7 @@ impl Rewrite<'_> {
         self.edited(text, &value, action)
     }
 
-    /// Words the lines in which fields begin.
+    /// Formats the lines in which fields begin.
     fn lines(&self, fields: &[&FieldPath]) -> String {
         let line = |field: &&FieldPath| self.case.open.line_of(self.case.document?, field);
         let mut lines: Vec<u32> = fields.iter().filter_map(line).collect();
@@ -118,7 +117,7 @@ impl Rewrite<'_> {
             .map(|repair| Candidate {
                 action: match repair.how {
                     RepairKind::WithoutOverridden { lines } => format!(
-                        "take out {} of {path}, which a later line overrides",
+                        "remove {} of {path}, which a later line overrides",
                         counted(&lines)
                     ),
                     RepairKind::WrittenAnew => format!(
@@ -130,7 +129,7 @@ impl Rewrite<'_> {
             .collect()
     }
 
-    /// Takes out of the way whatever is in it.
+    /// Removes all obstacles at once.
     fn everything(&self, text: &str) -> Option<Candidate> {
         let mut text = text.to_owned();
         let is_editable = self.case.document?.problem.is_none();
@@ -144,7 +143,7 @@ impl Rewrite<'_> {
             }
         }
         let action = format!(
-            "change the document in line {} of {} as shown; several things are in the way",
+            "change the document in line {} of {} as shown; it has several problems",
             self.case.document?.line,
             self.path()
         );
@@ -176,7 +175,7 @@ fn put(value: &mut Value, steps: &[Step], new: Option<&Value>) {
     }
 }
 
-/// Words a set of lines.
+/// Formats a set of lines.
 fn counted(lines: &[u32]) -> String {
     let numbers: Vec<String> = lines.iter().map(u32::to_string).collect();
     match numbers.split_last() {

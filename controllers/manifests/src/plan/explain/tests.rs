@@ -116,7 +116,8 @@ fn a_token_is_explained_with_both_values_and_the_lines_to_change() {
     assert_eq!(
         told.action,
         format!(
-            "write the live value out in line {host} and take out what the live object lacks in line {zone} of live/x.yaml"
+            "write the live value out in line {host} and remove the fields that the live object lacks \
+             in line {zone} of live/x.yaml"
         )
     );
     assert_eq!(
@@ -176,7 +177,7 @@ fn a_document_that_cannot_be_edited_is_explained_with_the_lines_in_the_way() {
     assert_eq!(changed(&told.diff), ["-  a: \"0\""]);
     assert_eq!(
         told.action,
-        format!("take out line {first} of live/x.yaml, which a later line overrides")
+        format!("remove line {first} of live/x.yaml, which a later line overrides")
     );
     // What cannot be read for certain is rewritten by a person only.
     let tagged = document("app", "data:\n  a: !mine x\n");
@@ -290,7 +291,7 @@ fn the_issues_of_a_folder_are_explained_one_by_one() {
     assert_eq!(
         actions,
         [
-            "take out the document in line 8 of live/pair.yaml",
+            "remove the document in line 8 of live/pair.yaml",
             "add the line /values\\[1].yaml to live/.gittargetignore",
         ]
     );
@@ -348,7 +349,7 @@ fn an_item_with_tokens_that_is_not_live_is_taken_out_whole() {
     let line = line_with(&text, "name: A").unwrap();
     assert_eq!(
         told.action,
-        format!("take out what the live object lacks in line {line} of live/x.yaml")
+        format!("remove the fields that the live object lacks in line {line} of live/x.yaml")
     );
     assert_eq!(
         changed(&told.diff),

@@ -1,4 +1,4 @@
-//! Tries a change out: the same plan once more, over a tree or a policy that has it.
+//! Tests a proposed fix by planning again with the changed tree or policy.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Says whether the wish is granted once the file has this text.
+    /// Whether the intent succeeds once the file has this text.
     pub(super) fn text_helps(
         &mut self,
         path: &RepoPath,
@@ -41,7 +41,7 @@ impl<'a> Trial<'a> {
         self.helps(changed.tree(), self.policy, wish)
     }
 
-    /// Says whether the wish is granted under this policy.
+    /// Whether the intent succeeds under this policy.
     pub(super) fn policy_helps(
         &mut self,
         policy: &Policy,

@@ -1,4 +1,4 @@
-//! What keeps a sensitive object from being sealed.
+//! Refusals to encrypt a sensitive object.
 
 use model::{IssueKind, RefusalCode};
 use sops::NewIdentity;

@@ -1,5 +1,5 @@
-//! Faults that users of tools like this one reported, each tried on the planner: `b045_…` proves the entry B045 of
-//! `docs/rules.md`. Entries that need the real sops stand with the tests of `sops`.
+//! Bugs that users of similar tools reported, each tested against the planner. Those that need the real sops binary
+//! are tested in the `sops` crate.
 
 #![allow(
     clippy::unwrap_used,
