@@ -48,9 +48,7 @@ pub enum RemovalError {
         source: kube::Error,
     },
     /// It was still there at the end of the time given.
-    #[error(
-        "APIService {name} still exists; remove it by hand: kubectl delete apiservice {name}"
-    )]
+    #[error("APIService {name} still exists; remove it by hand: kubectl delete apiservice {name}")]
     TooSlow {
         /// The object.
         name: String,
@@ -162,10 +160,7 @@ impl RegistrationKeeper {
                     .api
                     .patch(&name, &params, &Patch::Merge(&patch))
                     .await?;
-                tracing::info!(
-                    apiservice = name,
-                    "updated the caBundle of the APIService"
-                );
+                tracing::info!(apiservice = name, "updated the caBundle of the APIService");
                 Some(patched)
             }
         };

@@ -197,8 +197,9 @@ fn consumer_name_rules() -> [Rule; 3] {
 /// Rules for a source or applier namespace, which may be `{consumer.namespace}`.
 fn scoped_namespace_rules() -> [Rule; 2] {
     [
-        Rule::new("!self.contains('{') || self == '{consumer.namespace}'")
-            .message("the only variable here is {consumer.namespace}, and it must be the whole value"),
+        Rule::new("!self.contains('{') || self == '{consumer.namespace}'").message(
+            "the only variable here is {consumer.namespace}, and it must be the whole value",
+        ),
         namespace_or_star(),
     ]
 }

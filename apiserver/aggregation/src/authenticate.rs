@@ -60,7 +60,9 @@ pub enum CredentialError {
         name: String,
     },
     /// The certificate was not signed by the cluster's client authorities or is not valid.
-    #[error("client certificate {name:?} is not a valid client certificate of the cluster: {source}")]
+    #[error(
+        "client certificate {name:?} is not a valid client certificate of the cluster: {source}"
+    )]
     NotClient {
         /// The certificate's common name.
         name: String,

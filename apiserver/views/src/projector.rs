@@ -25,8 +25,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// How often what previews have kept is checked for expiry.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
 /// The warning for readers of a process that does not lead yet.
-const STANDBY: &str =
-    "the operator is waiting for the leader election Lease, so its views are empty; try again shortly";
+const STANDBY: &str = "the operator is waiting for the leader election Lease, so its views are empty; try again shortly";
 
 /// The shared state from which requests are served.
 #[derive(Clone)]

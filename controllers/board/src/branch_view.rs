@@ -119,9 +119,7 @@ pub enum Publication {
     /// No error.
     Healthy,
     /// The branch has been queued at the host's concurrency limit for long enough to report it.
-    Waiting {
-        since: Millis,
-    },
+    Waiting { since: Millis },
     /// The last attempt failed. The writes are kept and retried.
     Failing {
         /// Time of the first failure.

@@ -156,7 +156,12 @@ fn index(value: &Value, key: &Value) -> Result<Value, String> {
         (Value::List(items), Value::Integer(at)) => usize::try_from(*at)
             .ok()
             .and_then(|at| items.get(at).cloned())
-            .ok_or_else(|| format!("the list has {} entries; index {at} is out of range", items.len())),
+            .ok_or_else(|| {
+                format!(
+                    "the list has {} entries; index {at} is out of range",
+                    items.len()
+                )
+            }),
         (Value::Map { entries, missing }, Value::Text(name)) => {
             Ok(entries.get(&**name).unwrap_or(missing).clone())
         }

@@ -215,10 +215,7 @@ impl<'a> Lexer<'a> {
         if named && !self.at_terminator() {
             return Err(match self.peek() {
                 None => OffsetError::new(action, "the action is not closed by }}"),
-                Some(c) => OffsetError::new(
-                    self.at,
-                    format!("unexpected character {c:?}"),
-                ),
+                Some(c) => OffsetError::new(self.at, format!("unexpected character {c:?}")),
             });
         }
         Ok(())

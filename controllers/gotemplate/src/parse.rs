@@ -21,8 +21,14 @@ pub(super) fn parse(tokens: Vec<Placed>) -> Result<Vec<Node>, OffsetError> {
     };
     let (nodes, stop) = parser.nodes()?;
     match stop {
-        Stop::End(at) => Err(OffsetError::new(at, "unexpected end: no if, range or with is open")),
-        Stop::Else(at) => Err(OffsetError::new(at, "unexpected else: no if, range or with is open")),
+        Stop::End(at) => Err(OffsetError::new(
+            at,
+            "unexpected end: no if, range or with is open",
+        )),
+        Stop::Else(at) => Err(OffsetError::new(
+            at,
+            "unexpected else: no if, range or with is open",
+        )),
         Stop::Source => Ok(nodes),
     }
 }
@@ -265,7 +271,10 @@ impl Parser {
         self.skip_space();
         match self.peek() {
             Some(Token::Declare) => Ok(name),
-            _ => Err(OffsetError::new(comma, "two variables must be followed by :=")),
+            _ => Err(OffsetError::new(
+                comma,
+                "two variables must be followed by :=",
+            )),
         }
     }
 

@@ -123,10 +123,7 @@ impl<'a> Run<'a> {
                 .map(|(name, value)| (Value::text(name), value.clone()))
                 .collect(),
             other => {
-                let problem = format!(
-                    "range needs a list or a map, not {}",
-                    other.kind()
-                );
+                let problem = format!("range needs a list or a map, not {}", other.kind());
                 return Err(OffsetError::new(at, problem));
             }
         };

@@ -50,7 +50,9 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
             whole
                 .stray_files()
                 .map(|path| {
-                    format!("{path} is not a manifest and no kustomization reads it; it is left alone")
+                    format!(
+                        "{path} is not a manifest and no kustomization reads it; it is left alone"
+                    )
                 })
                 .collect(),
             sops_config_notes(disk.tree().files, &folders),

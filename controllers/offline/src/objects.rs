@@ -121,7 +121,10 @@ impl Types {
             .any(|object| &*object.id().type_id.group == ::crds::GROUP)
         {
             for crd in ::crds::all() {
-                defaults.add_crd(&serde_json::to_value(crd).context("cannot read the operator's own CRD types")?);
+                defaults.add_crd(
+                    &serde_json::to_value(crd)
+                        .context("cannot read the operator's own CRD types")?,
+                );
             }
         }
         for crd in &self.definitions {
@@ -327,7 +330,9 @@ fn problem_of(object: &Map<String, Value>) -> Option<String> {
             None | Some(Value::Null) => {
                 format!("a document is not a Kubernetes object: it has no {missing}")
             }
-            Some(_) => format!("a document is not a Kubernetes object: its {missing} is not a string"),
+            Some(_) => {
+                format!("a document is not a Kubernetes object: its {missing} is not a string")
+            }
         });
     }
     let metadata = match object.get("metadata") {

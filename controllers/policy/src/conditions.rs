@@ -256,7 +256,10 @@ impl Statement {
 }
 
 fn explanation(reason: Cow<'static, str>, mut message: String) -> Explanation {
-    debug_assert!(is_reason(&reason), "{reason:?} is not a valid condition reason");
+    debug_assert!(
+        is_reason(&reason),
+        "{reason:?} is not a valid condition reason"
+    );
     if message.len() > LONGEST_MESSAGE {
         let mut end = LONGEST_MESSAGE;
         while !message.is_char_boundary(end) {

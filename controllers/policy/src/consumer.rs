@@ -84,7 +84,8 @@ impl NamespaceSelector {
         let text = Selector::new(match_labels, match_expressions)?;
         if text.selects_all() {
             return Err(InvalidSelector(
-                "an empty selector would admit every namespace, which requires from: All".to_owned(),
+                "an empty selector would admit every namespace, which requires from: All"
+                    .to_owned(),
             ));
         }
         let labels = match_labels

@@ -188,7 +188,9 @@ pub fn admit_applier(
                  ({}[].applierNamespaces); an applier in \"{namespace}\" is not allowed",
                 consumer.namespace, holder.field
             ),
-            format!("name an applier in an allowed namespace, or have {holder} grant this namespace"),
+            format!(
+                "name an applier in an allowed namespace, or have {holder} grant this namespace"
+            ),
         )
     })
 }

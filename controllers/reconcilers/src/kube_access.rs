@@ -20,7 +20,9 @@ pub(crate) const NAMES_A_PROXY: &str = "its cluster has proxy-url, and clusters 
 #[derive(Debug, thiserror::Error)]
 pub enum OwnClusterError {
     /// There is neither a kubeconfig nor an in-cluster configuration.
-    #[error("there is no usable kubeconfig ({kubeconfig}) and no in-cluster configuration ({in_cluster})")]
+    #[error(
+        "there is no usable kubeconfig ({kubeconfig}) and no in-cluster configuration ({in_cluster})"
+    )]
     Unknown {
         /// What is wrong with the kubeconfig.
         kubeconfig: Box<KubeconfigError>,

@@ -171,8 +171,9 @@ impl Unproven {
         let Self::Said(error) = self else {
             return ProofError {
                 needs_change: false,
-                message: "internal error in the session with the Git server; see the operator's log"
-                    .to_owned(),
+                message:
+                    "internal error in the session with the Git server; see the operator's log"
+                        .to_owned(),
                 not_before: None,
             };
         };

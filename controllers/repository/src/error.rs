@@ -30,7 +30,9 @@ pub enum RemoteError {
         detail: String,
     },
     /// The server's certificate was not accepted, or TLS failed otherwise.
-    #[error("no trusted TLS connection: {detail}; for a private CA, add its certificate to the Secret's ca.crt")]
+    #[error(
+        "no trusted TLS connection: {detail}; for a private CA, add its certificate to the Secret's ca.crt"
+    )]
     Tls {
         /// The TLS error.
         detail: String,

@@ -61,7 +61,9 @@ pub enum RuleError {
         path: String,
     },
     /// The object has a top-level key that a rule cannot tell from a key of its metadata.
-    #[error("the object has the top-level key {key}, which an encryption rule cannot distinguish from metadata.{key}")]
+    #[error(
+        "the object has the top-level key {key}, which an encryption rule cannot distinguish from metadata.{key}"
+    )]
     ReservedKey {
         /// The key.
         key: String,
@@ -450,7 +452,10 @@ mod tests {
                 json!({"encrypted_comment_regex": "x"}),
                 "encrypted_comment_regex selects values by comments, which is not supported",
             ),
-            (json!({"encrypted_regex": 1}), "encrypted_regex is not a string"),
+            (
+                json!({"encrypted_regex": 1}),
+                "encrypted_regex is not a string",
+            ),
         ] {
             assert_eq!(
                 Rule::stated(&map(fields)).err().unwrap().to_string(),

@@ -136,7 +136,10 @@ impl<E: Events> Builder<'_, E> {
             return Err(self.error(offset, &problem));
         }
         if self.size.nodes > MAX_NODES {
-            return Err(self.error(offset, "it contains too many values once aliases are expanded"));
+            return Err(self.error(
+                offset,
+                "it contains too many values once aliases are expanded",
+            ));
         }
         Ok(())
     }

@@ -141,7 +141,7 @@ cases:
     accepted: {from: Same}
     refused: {from: Same, names: [a]}
     says:
-      - "PLACE.names: Invalid value: names goes only with from: Names"
+      - "PLACE.names: Invalid value: names is only allowed with from: Names"
   - at:
       - GitProvider spec.allowedGitBranches[0].consumerNamespaces
       - GitBranch spec.allowedGitTargets[0].consumerNamespaces
@@ -161,7 +161,7 @@ cases:
     accepted: {from: All}
     refused: {from: All, selector: {matchLabels: {a: b}}}
     says:
-      - "PLACE.selector: Invalid value: selector goes only with from: Selector"
+      - "PLACE.selector: Invalid value: selector is only allowed with from: Selector"
   - at:
       - GitProvider spec.allowedGitBranches[0].consumerNamespaces
       - GitBranch spec.allowedGitTargets[0].consumerNamespaces
@@ -211,7 +211,7 @@ cases:
     accepted: {from: Names, names: [team-a]}
     refused: {from: Names, names: ["*"]}
     says:
-      - "PLACE.names[0]: Invalid value: \"*\": names holds exact names: write from: All to admit every namespace"
+      - "PLACE.names[0]: Invalid value: \"*\": names must contain exact names: write from: All to admit every namespace"
   - at:
       - GitProvider spec.allowedGitBranches[0].consumerNamespaces
       - GitBranch spec.allowedGitTargets[0].consumerNamespaces
@@ -221,7 +221,7 @@ cases:
     accepted: {from: Names, names: [team-a]}
     refused: {from: Names, names: ["{consumer.namespace}"]}
     says:
-      - "PLACE.names[0]: Invalid value: \"{consumer.namespace}\": names holds exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object's own namespace"
+      - "PLACE.names[0]: Invalid value: \"{consumer.namespace}\": names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object's own namespace"
   - at:
       - GitProvider spec.allowedGitBranches[0].consumerNamespaces
       - GitBranch spec.allowedGitTargets[0].consumerNamespaces
@@ -396,19 +396,19 @@ cases:
     accepted: ["teams/{consumer.namespace}/*"]
     refused: ["teams/{consumer.namespace}*"]
     says:
-      - "PLACE[0]: Invalid value: \"teams/{consumer.namespace}*\": a variable is a whole path segment: at the start or after a slash, and at the end or before one"
+      - "PLACE[0]: Invalid value: \"teams/{consumer.namespace}*\": a variable must be a whole path segment: at the start or after a slash, and at the end or before one"
   - at:
       - GitProvider spec.allowedGitBranches[0].branchPatterns
     accepted: ["{consumer.namespace}/{consumer.name}"]
     refused: ["{consumer.namespace}-{consumer.name}"]
     says:
-      - "PLACE[0]: Invalid value: \"{consumer.namespace}-{consumer.name}\": a variable is a whole path segment: at the start or after a slash, and at the end or before one"
+      - "PLACE[0]: Invalid value: \"{consumer.namespace}-{consumer.name}\": a variable must be a whole path segment: at the start or after a slash, and at the end or before one"
   - at:
       - GitProvider spec.allowedGitBranches[0].branchPatterns
     accepted: ["env/{consumer.namespace}/{consumer.name}"]
     refused: ["env/{consumer.name}"]
     says:
-      - "PLACE[0]: Invalid value: \"env/{consumer.name}\": {consumer.name} needs {consumer.namespace} in the same pattern: a name alone bounds nothing"
+      - "PLACE[0]: Invalid value: \"env/{consumer.name}\": {consumer.name} needs {consumer.namespace} in the same pattern: a name alone is not unique across namespaces"
   - at:
       - GitProvider spec.allowedGitBranches[0].branchPatterns
     accepted: ["a*"]
@@ -506,14 +506,14 @@ cases:
     accepted: ["{consumer.namespace}"]
     refused: ["{consumer.name}"]
     says:
-      - "PLACE[0]: Invalid value: \"{consumer.name}\": the only variable here is {consumer.namespace}, and it stands alone"
+      - "PLACE[0]: Invalid value: \"{consumer.name}\": the only variable here is {consumer.namespace}, and it must be the whole value"
   - at:
       - KubeProvider spec.allowedGitTargets[0].sourceNamespaces
       - KubeProvider spec.allowedApplierClaims[0].applierNamespaces
     accepted: ["{consumer.namespace}"]
     refused: ["a-{consumer.namespace}"]
     says:
-      - "PLACE[0]: Invalid value: \"a-{consumer.namespace}\": the only variable here is {consumer.namespace}, and it stands alone"
+      - "PLACE[0]: Invalid value: \"a-{consumer.namespace}\": the only variable here is {consumer.namespace}, and it must be the whole value"
   - at:
       - KubeProvider spec.allowedGitTargets[0].sourceNamespaces
       - KubeProvider spec.allowedApplierClaims[0].applierNamespaces
@@ -535,7 +535,7 @@ cases:
     accepted: [team-a]
     refused: ["{consumer.namespace}"]
     says:
-      - "PLACE[0]: Invalid value: \"{consumer.namespace}\": a namespace here is written out: variables are not replaced"
+      - "PLACE[0]: Invalid value: \"{consumer.namespace}\": the namespace must be a literal name: variables are not replaced"
   - at:
       - KubeProvider spec.allowedGitTargets[0].clusterResources
     accepted: [clusterroles.rbac.authorization.k8s.io, nodes]
@@ -860,7 +860,7 @@ cases:
     accepted: {committer: {name: A}}
     refused: {message: {liveTemplate: a}}
     says:
-      - "PLACE.message: Invalid value: commit messages are set where the folder is: use spec.commit.message of the GitTarget"
+      - "PLACE.message: Invalid value: commit messages are configured per folder: use spec.commit.message of the GitTarget"
   - at:
       - GitProvider spec.commit.committer.name
     accepted: {text: a, times: 256}
@@ -1077,7 +1077,7 @@ cases:
     accepted: {inCluster: {}}
     refused: {inCluster: {}, client: {qps: 1}}
     says:
-      - "PLACE.client: Invalid value: client cannot be set beside inCluster: the operator's own client is shared"
+      - "PLACE.client: Invalid value: client cannot be set together with inCluster: the operator's own client is shared"
   - at:
       - KubeProvider spec
     accepted: {inCluster: {}, commitRequests: Ignore}
@@ -1161,43 +1161,43 @@ cases:
     accepted: a/b
     refused: "/a"
     says:
-      - "PLACE: Invalid value: \"/a\": path is relative to the repository and has no slash at either end; . is its root"
+      - "PLACE: Invalid value: \"/a\": path is relative to the repository and must not start or end with a slash; . is its root"
   - at:
       - GitTarget spec.path
     accepted: a/b
     refused: a/
     says:
-      - "PLACE: Invalid value: \"a/\": path is relative to the repository and has no slash at either end; . is its root"
+      - "PLACE: Invalid value: \"a/\": path is relative to the repository and must not start or end with a slash; . is its root"
   - at:
       - GitTarget spec.path
     accepted: a/b
     refused: a//b
     says:
-      - "PLACE: Invalid value: \"a//b\": path has no empty, '.' or '..' part; . alone is the root of the repository"
+      - "PLACE: Invalid value: \"a//b\": path must not have an empty, '.' or '..' segment; . alone is the root of the repository"
   - at:
       - GitTarget spec.path
     accepted: a..b
     refused: a/../b
     says:
-      - "PLACE: Invalid value: \"a/../b\": path has no empty, '.' or '..' part; . alone is the root of the repository"
+      - "PLACE: Invalid value: \"a/../b\": path must not have an empty, '.' or '..' segment; . alone is the root of the repository"
   - at:
       - GitTarget spec.path
     accepted: ".hidden"
     refused: "./a"
     says:
-      - "PLACE: Invalid value: \"./a\": path has no empty, '.' or '..' part; . alone is the root of the repository"
+      - "PLACE: Invalid value: \"./a\": path must not have an empty, '.' or '..' segment; . alone is the root of the repository"
   - at:
       - GitTarget spec.path
     accepted: a/b
     refused: "a\\b"
     says:
-      - "PLACE: Invalid value: \"a\\\\b\": path has no backslash and no control character"
+      - "PLACE: Invalid value: \"a\\\\b\": path must not contain a backslash or a control character"
   - at:
       - GitTarget spec.path
     accepted: "a b"
     refused: "a\tb"
     says:
-      - "PLACE: Invalid value: \"a\\tb\": path has no backslash and no control character"
+      - "PLACE: Invalid value: \"a\\tb\": path must not contain a backslash or a control character"
   - at:
       - GitTarget spec
     accepted: UNCHANGED
@@ -1568,7 +1568,7 @@ cases:
     refused: ""
     says:
       - "PLACE: Invalid value: \"\": PLACE in body should be at least 1 chars long"
-      - "PLACE: Invalid value: \"\": message holds more than whitespace"
+      - "PLACE: Invalid value: \"\": message must contain more than whitespace"
   - at:
       - CommitRequest spec.message
     accepted: {text: "é", times: 1024}
@@ -1580,25 +1580,25 @@ cases:
     accepted: " a "
     refused: "a\tb"
     says:
-      - "PLACE: Invalid value: \"a\\tb\": message holds no control character except newline"
+      - "PLACE: Invalid value: \"a\\tb\": message must not contain control characters except newline"
   - at:
       - CommitRequest spec.message
     accepted: a
     refused: "a\rb"
     says:
-      - "PLACE: Invalid value: \"a\\rb\": message holds no control character except newline"
+      - "PLACE: Invalid value: \"a\\rb\": message must not contain control characters except newline"
   - at:
       - CommitRequest spec.message
     accepted: a
     refused: "a\u007f"
     says:
-      - "PLACE: Invalid value: \"a\\x7f\": message holds no control character except newline"
+      - "PLACE: Invalid value: \"a\\x7f\": message must not contain control characters except newline"
   - at:
       - CommitRequest spec.message
     accepted: "\u2003a"
     refused: "\u00a0\u2003\n "
     says:
-      - "PLACE: Invalid value: \"\\u00a0\\u2003\\n \": message holds more than whitespace"
+      - "PLACE: Invalid value: \"\\u00a0\\u2003\\n \": message must contain more than whitespace"
   - at:
       - CommitRequest spec.window.attach
     accepted: CurrentOrNext

@@ -48,6 +48,12 @@ pub enum Tool {
     Sops,
     /// A Git host as people run it.
     Gitea,
+    /// Flux's controller for GitRepositories.
+    SourceController,
+    /// Flux's controller for Kustomizations.
+    KustomizeController,
+    /// Argo CD. The name that it is started under selects the component.
+    ArgoCd,
     /// The judge of what YAML means to Kubernetes, a program with code of ours.
     YamlOracle,
     /// The judge of what kustomize folders build to, which asks the library of [`Tool::Kustomize`].
@@ -62,7 +68,7 @@ pub enum Tool {
 
 impl Tool {
     /// Every tool, in an order that brings a control plane up first.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 16] = [
         Self::Etcd,
         Self::KubeApiserver,
         Self::Kubectl,
@@ -71,6 +77,9 @@ impl Tool {
         Self::Kustomize,
         Self::Sops,
         Self::Gitea,
+        Self::SourceController,
+        Self::KustomizeController,
+        Self::ArgoCd,
         Self::YamlOracle,
         Self::KustomizeOracle,
         Self::KustomizeOracle55,
@@ -89,6 +98,9 @@ impl Tool {
             Self::Kustomize => "kustomize",
             Self::Sops => "sops",
             Self::Gitea => "gitea",
+            Self::SourceController => "source-controller",
+            Self::KustomizeController => "kustomize-controller",
+            Self::ArgoCd => "argocd",
             Self::YamlOracle => "yaml-oracle",
             Self::KustomizeOracle => "kustomize-oracle",
             Self::KustomizeOracle55 => "kustomize-oracle-5.5",

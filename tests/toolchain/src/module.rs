@@ -60,6 +60,15 @@ fn source(tool: Tool) -> Source {
             tags: Some("sqlite,sqlite_unlock_notify"),
             ..pinned("controlplane/gitea", "code.gitea.io/gitea")
         },
+        Tool::SourceController => pinned(
+            "controlplane/flux-source",
+            "github.com/fluxcd/source-controller",
+        ),
+        Tool::KustomizeController => pinned(
+            "controlplane/flux-kustomize",
+            "github.com/fluxcd/kustomize-controller",
+        ),
+        Tool::ArgoCd => pinned("controlplane/argocd", "github.com/argoproj/argo-cd/v3/cmd"),
         Tool::YamlOracle => ours("oracle", "go.mod", &["main.go"]),
         Tool::KustomizeOracle => ours(KUSTOMIZE_ORACLE, "go.mod", KUSTOMIZE_ORACLE_CODE),
         Tool::KustomizeOracle55 => ours(KUSTOMIZE_ORACLE, "5.5.mod", KUSTOMIZE_ORACLE_CODE),

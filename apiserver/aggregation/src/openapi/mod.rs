@@ -308,9 +308,21 @@ fn list_operation(
     let of_list = [
         ("labelSelector", "string", "Restricts the list by labels."),
         ("fieldSelector", "string", "Restricts the list by fields."),
-        ("limit", "integer", "The maximum number of objects per page."),
-        ("continue", "string", "The continue token from the previous page."),
-        ("resourceVersion", "string", "Constrains the resource version that the list is served from."),
+        (
+            "limit",
+            "integer",
+            "The maximum number of objects per page.",
+        ),
+        (
+            "continue",
+            "string",
+            "The continue token from the previous page.",
+        ),
+        (
+            "resourceVersion",
+            "string",
+            "Constrains the resource version that the list is served from.",
+        ),
         (
             "resourceVersionMatch",
             "string",
@@ -325,7 +337,11 @@ fn list_operation(
             "boolean",
             "Begins a watch with the existing objects.",
         ),
-        ("timeoutSeconds", "integer", "The timeout of the watch, in seconds."),
+        (
+            "timeoutSeconds",
+            "integer",
+            "The timeout of the watch, in seconds.",
+        ),
     ];
     let of_watch = of_watch.iter().filter(|_| definition.serves(Verb::Watch));
     let parameters: Vec<Value> = of_list

@@ -149,9 +149,7 @@ impl ApiServer {
                         error = &error as &dyn std::error::Error,
                         "token review failed"
                     );
-                    Err(Status::internal(
-                        "token review failed, try again",
-                    ))
+                    Err(Status::internal("token review failed, try again"))
                 }
             },
         }
@@ -199,12 +197,17 @@ impl ApiServer {
     async fn authorize(&self, user: &UserInfo, attributes: &Attributes) -> Result<(), Status> {
         let decision = match decide_locally(user, attributes) {
             Some(decision) => decision,
-            None => self.access.review(user, attributes).await.map_err(|error| {
-                tracing::warn!(error = &error as &dyn std::error::Error, "access review failed");
-                Status::internal(
-                    "access review failed, try again",
-                )
-            })?,
+            None => self
+                .access
+                .review(user, attributes)
+                .await
+                .map_err(|error| {
+                    tracing::warn!(
+                        error = &error as &dyn std::error::Error,
+                        "access review failed"
+                    );
+                    Status::internal("access review failed, try again")
+                })?,
         };
         match decision {
             Decision::Allowed => Ok(()),

@@ -447,7 +447,9 @@ impl FileJournal {
         let path = self.path.clone();
         let file = self.file.as_ref().filter(|_| !self.broken);
         let file = file.ok_or(JournalError::Closed { path })?;
-        let metadata = file.metadata().map_err(self.failed("reading the metadata of"))?;
+        let metadata = file
+            .metadata()
+            .map_err(self.failed("reading the metadata of"))?;
         if metadata.nlink() == 0 {
             let path = self.path.clone();
             return Err(JournalError::Vanished { path });

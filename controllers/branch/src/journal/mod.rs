@@ -133,20 +133,14 @@ pub enum JournalError {
     },
     /// The file was removed while in use.
     #[error("{} was removed while it was in use", path.display())]
-    Vanished {
-        path: PathBuf,
-    },
+    Vanished { path: PathBuf },
     /// The directory was removed, and another process has started a journal in the new one.
     #[error(
         "another process writes {}: give each operator its own data directory",
         path.display()
     )]
-    Taken {
-        path: PathBuf,
-    },
+    Taken { path: PathBuf },
     /// An earlier failure has not been repaired.
     #[error("{} is not open", path.display())]
-    Closed {
-        path: PathBuf,
-    },
+    Closed { path: PathBuf },
 }

@@ -513,9 +513,7 @@ impl Fleet {
         let budget = self.settings.shutdown_budget;
         let in_time = tokio::time::timeout(budget, self.all_ended()).await.is_ok();
         if !in_time {
-            tracing::warn!(
-                "shutdown timed out; aborting open Git sessions"
-            );
+            tracing::warn!("shutdown timed out; aborting open Git sessions");
         }
         // Even if all writers have exited: one may have left an abandoned job running.
         self.calls.cancel();

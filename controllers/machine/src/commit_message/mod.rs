@@ -49,7 +49,9 @@ pub enum TemplateProblem {
         error: TemplateError,
     },
     /// The template renders an empty message for an example.
-    #[error("spec.commit.message.{field} prints nothing for {example}; a commit message must not be empty")]
+    #[error(
+        "spec.commit.message.{field} prints nothing for {example}; a commit message must not be empty"
+    )]
     Blank {
         field: &'static str,
         /// The example that failed.

@@ -269,14 +269,14 @@ fn a_template_that_cannot_be_used_is_refused_with_its_name_and_place() {
             "{{.Revision}}",
             "a commit has no field Revision (tried on one new object)",
         ),
-        ("{{if .Count}}", "the control has no end"),
+        ("{{if .Count}}", "this if, range or with has no end"),
         ("{{.Count", "the action is not closed by }}"),
         (
             "{{range .Resources}}{{.Labels.team}}{{end}}",
             "the map has no entry team",
         ),
         ("{{printf \"%x\" .Count}}", "printf does not support %x"),
-        ("{{1.5}}", "only whole decimal numbers"),
+        ("{{1.5}}", "only decimal integers"),
         ("{{.}}", "a commit cannot be printed as a whole"),
         ("{{$x}}", "the variable $x is not defined here"),
         (

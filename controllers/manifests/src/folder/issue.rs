@@ -42,11 +42,7 @@ pub(crate) fn unusable(folder: Option<RepoPath>, one: &Unusable) -> Refusal {
             field: None,
         }),
         actor: Actor::Author,
-        message: format!(
-            "\"{}\" cannot be read: {}",
-            one.escaped(),
-            one.rule
-        ),
+        message: format!("\"{}\" cannot be read: {}", one.escaped(), one.rule),
         remedy: "rename the file, or move it out of the folder".to_owned(),
     }
 }

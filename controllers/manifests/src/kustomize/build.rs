@@ -92,8 +92,7 @@ impl<'b, 'a> Builder<'b, 'a> {
         };
         if depth > MAX_DEPTH {
             let at = location(&reader.path, 1, None);
-            let message =
-                format!("bases are nested more than {MAX_DEPTH} levels deep");
+            let message = format!("bases are nested more than {MAX_DEPTH} levels deep");
             let remedy = "nest fewer bases";
             return Err(Issue::of_author(Feature::RenderFailed, at, message, remedy).into());
         }

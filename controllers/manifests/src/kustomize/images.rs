@@ -148,10 +148,7 @@ fn apply(
     }
     let text = reference.write();
     if resolve(&text) != Meaning::Text {
-        return Err(WrongShape::of(
-            way,
-            "a string that needs no quotes",
-        ));
+        return Err(WrongShape::of(way, "a string that needs no quotes"));
     }
     node.content = Content::Scalar(Value::String(text));
     if entry.new_name.is_some() || entry.new_tag.is_some() || entry.digest.is_some() {

@@ -87,7 +87,11 @@ pub(crate) fn take_apart(
                 }
                 Some(Content::Scalar(Value::Null)) | None => {}
                 Some(Content::Scalar(_) | Content::Mapping(_)) => {
-                    return Err(lacking(line, "items", "the items field of a List is not a list"));
+                    return Err(lacking(
+                        line,
+                        "items",
+                        "the items field of a List is not a list",
+                    ));
                 }
             }
             continue;

@@ -203,6 +203,11 @@ fn gave_up(root: &FolderPath) -> Issue {
     let message = "internal error in the kustomize build";
     Issue {
         actor: Actor::Nobody,
-        ..Issue::of_author(Feature::RenderFailed, at, message, "please report it as a bug, with the folder's files")
+        ..Issue::of_author(
+            Feature::RenderFailed,
+            at,
+            message,
+            "please report it as a bug, with the folder's files",
+        )
     }
 }

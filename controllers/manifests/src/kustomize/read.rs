@@ -239,7 +239,10 @@ impl Reader<'_> {
         let rest = self.text[marker.end..].lines().next().unwrap_or_default();
         let rest = rest.trim();
         if index > 0 && !rest.is_empty() && !rest.starts_with('#') {
-            return Err(self.error(marker.start, "content on the same line as a document separator"));
+            return Err(self.error(
+                marker.start,
+                "content on the same line as a document separator",
+            ));
         }
         Ok(())
     }
@@ -257,7 +260,9 @@ impl Reader<'_> {
             Kind::Alias { name, .. } => {
                 return match self.anchors.get(&name) {
                     Some(node) => Ok(in_place(node.clone(), place)),
-                    None => Err(self.error(at, "an alias refers to an undefined or enclosing anchor")),
+                    None => {
+                        Err(self.error(at, "an alias refers to an undefined or enclosing anchor"))
+                    }
                 };
             }
             Kind::Scalar { style, text, .. } => self.scalar(style, text, tag, place, at)?,
@@ -340,7 +345,9 @@ impl Reader<'_> {
             }
             Meaning::Text => Ok(Content::Scalar(Value::String(text))),
             Meaning::Value(value) => Ok(Content::Scalar(value)),
-            Meaning::NotJson => Err(self.error(at, "a value that cannot be represented in a manifest")),
+            Meaning::NotJson => {
+                Err(self.error(at, "a value that cannot be represented in a manifest"))
+            }
         }
     }
 
@@ -408,7 +415,10 @@ impl Reader<'_> {
                 } else if is_text {
                     Ok(text)
                 } else {
-                    Err(self.error(at, format!("the key {text:?} is not a string: put it in quotes")))
+                    Err(self.error(
+                        at,
+                        format!("the key {text:?} is not a string: put it in quotes"),
+                    ))
                 }
             }
             Kind::Mapping { .. } | Kind::Sequence { .. } | Kind::Alias { .. } => {

@@ -20,9 +20,7 @@ pub enum TemplateError {
     #[error("the path begins with a slash; write it relative to spec.path, without the slash")]
     Absolute,
     /// A segment is `.` or `..`.
-    #[error(
-        "the path segment {part:?} is not allowed; write a path below spec.path without it"
-    )]
+    #[error("the path segment {part:?} is not allowed; write a path below spec.path without it")]
     Step {
         /// The segment.
         part: String,

@@ -228,7 +228,9 @@ fn check_version(document: &Value, object: &DesiredObject) -> Result<(), NotEncr
         return Ok(());
     }
     Err(NotEncrypted {
-        message: format!("its document has a different API version than {version}, in which it was read"),
+        message: format!(
+            "its document has a different API version than {version}, in which it was read"
+        ),
         remedy: "write the document in the version that the cluster prefers",
         config: None,
     })

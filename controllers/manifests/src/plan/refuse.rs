@@ -92,10 +92,7 @@ pub(crate) fn token_in(
     has_live_value: bool,
 ) -> Refusal {
     let (live, action) = if has_live_value {
-        (
-            "the live value differs",
-            "write the value out in Git",
-        )
+        ("the live value differs", "write the value out in Git")
     } else {
         ("the live object has no value there", "remove it in Git")
     };
@@ -374,7 +371,9 @@ pub(crate) fn erased(kustomization: &RepoPath, field: &FieldPath) -> Refusal {
     let mut refusal = of_build(
         IssueKind::KustomizeRenderRefused,
         kustomization,
-        format!("{field} is removed or truncated by a patch, and patches are not edited to match live changes"),
+        format!(
+            "{field} is removed or truncated by a patch, and patches are not edited to match live changes"
+        ),
         "change the patch by hand",
     );
     if let Some(at) = &mut refusal.at {

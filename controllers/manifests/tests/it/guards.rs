@@ -33,11 +33,11 @@ fn a_document_with_something_uncertain_is_read_and_not_edited() {
     for (text, problem) in [
         (
             "a: 1\na: 2\n",
-            "the key \"a\" stands twice in one mapping, first in line 1",
+            "duplicate key \"a\" in a mapping, first in line 1",
         ),
         (
             "# one\non: 1\nb: 3\ntrue: 2\n",
-            "the key \"true\" stands twice in one mapping, first in line 2",
+            "duplicate key \"true\" in a mapping, first in line 2",
         ),
         ("~: 1\n", "a key is null"),
         (
@@ -48,9 +48,9 @@ fn a_document_with_something_uncertain_is_read_and_not_edited() {
         ("? a\n: 1\n", "a key is written with '?'"),
         ("a: *b\n", "an alias has no anchor before it"),
         ("a: &b [*b]\n", "an alias has no anchor before it"),
-        ("a: !mine 1\n", "a tag is not one of YAML's own"),
+        ("a: !mine 1\n", "a tag is not a standard YAML tag"),
         ("a: !!binary aGk=\n", "a value is binary"),
-        ("a: !!int 1.5\n", "a value does not fit its tag"),
+        ("a: !!int 1.5\n", "a value does not match its tag"),
         ("a: .inf\n", "a number cannot be written as JSON"),
         ("<<: 1\n", "a merge key has a value that cannot be merged"),
         (

@@ -150,11 +150,7 @@ impl fmt::Display for ValidationError {
                 "{}: {value:?} is not allowed; allowed: {}",
                 self.field, self.allowed
             ),
-            None => write!(
-                f,
-                "{}: not accepted; expected {}",
-                self.field, self.allowed
-            ),
+            None => write!(f, "{}: not accepted; expected {}", self.field, self.allowed),
         }
     }
 }

@@ -356,7 +356,7 @@ fn plan_explains_a_refusal_down_to_the_line_and_the_change_that_lifts_it() {
     let told = text(&output.stderr);
     assert!(output.stdout.is_empty());
     let wanted = format!(
-        "  data.level (apps/x.yaml:{line}): the folder says \"${{LEVEL}}\", the object \"debug\"\n  fix: write the live value out in line {line} of apps/x.yaml\n    --- a/apps/x.yaml\n"
+        "  data.level (apps/x.yaml:{line}): the folder has \"${{LEVEL}}\", the object has \"debug\"\n  fix: write the live value out in line {line} of apps/x.yaml\n    --- a/apps/x.yaml\n"
     );
     assert!(told.contains(&wanted), "{told}");
 }
@@ -470,7 +470,7 @@ fn what_is_absent_counts_from_a_complete_snapshot_only() {
     ];
     for nothing in ["", "\n", "---\n", "# nothing\n", "null"] {
         let complaint = wrong_input(dir.path(), &words, nothing);
-        assert!(complaint.contains("holds no document"), "{complaint}");
+        assert!(complaint.contains("contains no document"), "{complaint}");
     }
     let part =
         "{\"kind\": \"ConfigMapList\", \"metadata\": {\"continue\": \"abc\"}, \"items\": []}";
@@ -480,7 +480,7 @@ fn what_is_absent_counts_from_a_complete_snapshot_only() {
     }
     let other = "kind: SecretList\nitems: []\n";
     let complaint = wrong_input(dir.path(), &words, other);
-    assert!(complaint.contains("holds a SecretList"), "{complaint}");
+    assert!(complaint.contains("contains a SecretList"), "{complaint}");
     for whole in [
         "{\"kind\": \"List\", \"items\": []}",
         "kind: ConfigMapList\nmetadata: {continue: ''}\nitems: []\n",
@@ -667,29 +667,32 @@ fn what_is_no_object_with_a_name_is_wrong_input() {
         ("a: b\n", "it has no apiVersion"),
         (
             "apiVersion: 1\nkind: ConfigMap\n",
-            "its apiVersion is no text",
+            "its apiVersion is not a string",
         ),
         ("apiVersion: v1\nmetadata: {name: a}\n", "it has no kind"),
         (
             "{\"apiVersion\": \"v1\", \"kind\": \"List\", \"items\": null}",
-            "the items of a List are no list",
+            "the items field of a List is not a list",
         ),
         (
             "{\"apiVersion\": \"v1\", \"kind\": \"ConfigMapList\", \"items\": null}",
-            "the items of a ConfigMapList are no list",
+            "the items field of a ConfigMapList is not a list",
         ),
-        ("{\"kind\": \"List\"}", "the items of a List are no list"),
+        (
+            "{\"kind\": \"List\"}",
+            "the items field of a List is not a list",
+        ),
         (
             "{\"kind\": \"List\", \"items\": [5]}",
-            "no Kubernetes object",
+            "not a Kubernetes object",
         ),
         (
             "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: 123, namespace: a}\n",
-            "metadata.name of ConfigMap a/? is a number and no text; put quotes around it",
+            "metadata.name of ConfigMap a/? is a number, not a string; put quotes around it",
         ),
         (
             "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: n}\n",
-            "metadata.namespace of ConfigMap ?/a is true or false and no text",
+            "metadata.namespace of ConfigMap ?/a is true or false, not a string",
         ),
         (
             "apiVersion: v1\nkind: ConfigMap\nmetadata: {namespace: a}\n",
@@ -781,7 +784,7 @@ fn a_file_that_no_path_can_name_is_refused_by_its_name() {
         ("apps/b", "tab\\t.yml", character),
     ];
     let expected = expected.map(|(folder, name, rule)| {
-        format!("foreign-file {folder} \"{name}\" is not read, whatever it holds: {rule}")
+        format!("foreign-file {folder} \"{name}\" cannot be read: {rule}")
     });
     assert_eq!(issues(&report), expected);
 
@@ -868,7 +871,7 @@ fn what_makes_a_file_no_manifest_is_told_where_it_stands() {
     assert_eq!(lines, [6, 5, 5, 5], "{report}");
     let told = issues(&report);
     for (at, field) in [(2, "metadata.name"), (3, "metadata.namespace")] {
-        let wanted = format!("its {field} is true, false or a number, and must be text");
+        let wanted = format!("its {field} is true, false or a number, and must be a string");
         assert!(told[at].contains(&wanted), "{told:?}");
     }
     let report = json(&run(dir.path(), &["analyze", "b", "-o", "json"], ""));
@@ -897,9 +900,7 @@ fn a_pipe_is_no_link() {
     let told = issues(&report);
     assert_eq!(
         told,
-        [
-            "foreign-file - \"x.yaml\" is not read, whatever it holds: it must be a file, a link or a folder"
-        ]
+        ["foreign-file - \"x.yaml\" cannot be read: it must be a file, a link or a folder"]
     );
 }
 

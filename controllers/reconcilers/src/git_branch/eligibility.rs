@@ -87,7 +87,9 @@ fn provider_missing(observed: &Observed) -> String {
         Some(place) => place.to_string(),
         None => observed.object.spec.git_provider_ref.name.clone(),
     };
-    format!("GitProvider {named} does not exist; create it, and this GitBranch recovers automatically")
+    format!(
+        "GitProvider {named} does not exist; create it, and this GitBranch recovers automatically"
+    )
 }
 
 /// Returns the request for the claim registry. An owner keeps its branch through network and credential failures; only

@@ -105,7 +105,9 @@ fn a_branch_that_waits_for_its_turn_says_since_when_and_at_which_host() {
     let ready = conditions::ready(&status.conditions).unwrap();
     assert_eq!(ready.status, "False");
     assert!(
-        ready.message.contains("for a turn at git.example.com"),
+        ready
+            .message
+            .contains("concurrency limit for git.example.com reached"),
         "{}",
         ready.message
     );
@@ -424,7 +426,9 @@ fn a_branch_whose_journal_is_not_read_yet_is_not_ready_and_says_why() {
     let status = decision(&observed).status;
     let ready = conditions::ready(&status.conditions).unwrap();
     assert!(
-        ready.message.contains("nothing is mirrored until it can be read"),
+        ready
+            .message
+            .contains("nothing is mirrored until it can be read"),
         "{}",
         ready.message
     );

@@ -15,9 +15,7 @@ pub(crate) enum KubeConfigError {
     KeyNotFound { secret: String, keys: String },
     #[error("it is not a kubeconfig that can be used: {0}")]
     Invalid(&'static str),
-    #[error(
-        "it runs a credential plugin ({0}); write a token or a client certificate instead"
-    )]
+    #[error("it runs a credential plugin ({0}); write a token or a client certificate instead")]
     ExecNotAllowed(&'static str),
     #[error("it sets insecure-skip-tls-verify; write certificate-authority-data instead")]
     InsecureTlsNotAllowed,

@@ -117,13 +117,17 @@ pub enum CredentialError {
         key: &'static str,
     },
     /// The value cannot be sent in a header.
-    #[error("the Secret's {key} contains a control character or a space, which is not valid in a token")]
+    #[error(
+        "the Secret's {key} contains a control character or a space, which is not valid in a token"
+    )]
     NotAHeader {
         /// The key of the Secret.
         key: &'static str,
     },
     /// A user's name with a colon, which would be read as the start of the password.
-    #[error("the Secret's username contains a colon, which HTTP basic authentication does not allow")]
+    #[error(
+        "the Secret's username contains a colon, which HTTP basic authentication does not allow"
+    )]
     ColonInUsername,
     /// The value holds no certificate.
     #[error("the Secret's {key} contains no readable PEM certificate")]

@@ -81,7 +81,9 @@ impl From<KeyProblem> for SigningKeyError {
 
 /// A commit could not be signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the signing key did not produce a valid signature; set another key in spec.commit.signing")]
+#[error(
+    "the signing key did not produce a valid signature; set another key in spec.commit.signing"
+)]
 pub struct SigningFailed;
 
 impl SigningKey {

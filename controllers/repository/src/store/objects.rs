@@ -282,8 +282,12 @@ impl Objects {
         if data.kind != kind {
             return Err(damaged(&self.dir, format!("object {id} is no {kind}")));
         }
-        data.verify_checksum(id)
-            .map_err(|_| damaged(&self.dir, format!("the content of object {id} does not match its id")))?;
+        data.verify_checksum(id).map_err(|_| {
+            damaged(
+                &self.dir,
+                format!("the content of object {id} does not match its id"),
+            )
+        })?;
         Ok(Some(data.data))
     }
 

@@ -217,8 +217,8 @@ impl Collected {
         if id.len() != self.object_format.hex_len() {
             return Err(RefsError::Malformed("an object id of the wrong length"));
         }
-        let id =
-            CommitId::new(id).map_err(|_| RefsError::Malformed("an object id that is not hexadecimal"))?;
+        let id = CommitId::new(id)
+            .map_err(|_| RefsError::Malformed("an object id that is not hexadecimal"))?;
         if name == "HEAD" {
             self.head_id = Some(id);
             return Ok(());

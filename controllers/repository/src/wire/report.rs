@@ -69,7 +69,9 @@ impl Report {
         match (&self.unpack, line) {
             (None, _) => Verdict::Unclear("the report has no unpack status"),
             (Some(Err(reason)), _) => Verdict::NotUnpacked(reason.clone()),
-            (Some(Ok(())), None) => Verdict::Unclear("the report has no status for the pushed branch"),
+            (Some(Ok(())), None) => {
+                Verdict::Unclear("the report has no status for the pushed branch")
+            }
             (Some(Ok(())), Some(line)) => match &line.rejected {
                 Some(reason) => Verdict::Rejected(reason.clone()),
                 None if line.redirected => {

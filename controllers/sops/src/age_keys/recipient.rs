@@ -25,7 +25,9 @@ pub enum InvalidRecipient {
         recipient: String,
     },
     /// A private key was given instead of a public one.
-    #[error("a private key was given as a recipient; generate a new key pair and use its public key")]
+    #[error(
+        "a private key was given as a recipient; generate a new key pair and use its public key"
+    )]
     PrivateKey,
     /// The string is not a recognizable key.
     #[error("{recipient} is not an age recipient")]

@@ -161,7 +161,10 @@ impl Session {
 
     /// Processes an event. Must not be called while a receipt is outstanding.
     pub(crate) fn on_event(&mut self, event: WatchEvent) -> Step {
-        debug_assert!(!self.receipt_is_out, "an event was read while a receipt was outstanding");
+        debug_assert!(
+            !self.receipt_is_out,
+            "an event was read while a receipt was outstanding"
+        );
         let step = match &mut self.phase {
             Phase::Replaying(replay) => match event {
                 WatchEvent::Added(value) | WatchEvent::Modified(value) => {

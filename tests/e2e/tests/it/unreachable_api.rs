@@ -67,7 +67,7 @@ fn an_unreachable_api_is_reported_withdrawn_and_registered_again() {
         API_SERVICE,
         "FailedDiscoveryCheck",
         "NetworkPolicy",
-        "withdrawn",
+        "It was removed",
     ] {
         assert!(event.contains(part), "{event}");
     }

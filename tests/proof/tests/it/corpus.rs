@@ -43,7 +43,7 @@ fn every_edit_of_rendered_manifests_is_right() {
 fn every_edit_of_an_odd_repository_is_right_or_refused() {
     let report = report("platform", &trees::platform(30, SEED), Effort::Every);
     let refused = |reason: &str| report.refused.get(reason).map_or(0, Vec::len);
-    let rare = refused("no edit of the text reads back as the wanted object");
+    let rare = refused("no edit of the file parses back to the desired object");
     let other = refused("a key is written with '?'");
     assert_eq!(rare + other, report.refusals(), "{report}");
     assert!(rare * 200 < report.edits, "{report}");

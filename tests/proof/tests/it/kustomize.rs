@@ -24,15 +24,15 @@ use serde_json::Value;
 
 /// Patches that kustomize merges into something that nobody means.
 const PATCHES_REFUSED: [&str; 3] = [
-    "kustomize does not follow the directive",
-    "has no `",
-    "a patch follows one that takes an object away",
+    "kustomize does not support the directive",
+    "lacks the merge key `",
+    "a patch follows one that deletes an object",
 ];
 /// Inputs of generators that kustomize reads into what no API server takes, or that it may lose.
 const GENERATORS_REFUSED: [&str; 3] = [
     "cannot be a key of a ConfigMap",
     "begins with a tab",
-    "holds a control character",
+    "contains a control character",
 ];
 
 #[test]

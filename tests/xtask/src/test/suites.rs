@@ -49,6 +49,18 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "gitea", about: "Gitea as the Git host", steps: &[
         Call(build_gitea), Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
     ] },
+    Suite { name: "flux", about: "applier claims against Flux's controllers", steps: &[
+        Call(build_flux), Tests("e2e", "suite_flux::", &[]),
+    ] },
+    Suite { name: "argocd", about: "applier claims against Argo CD's controller", steps: &[
+        Call(build_argocd), Tests("e2e", "suite_argocd::", &[]),
+    ] },
+    Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
+        Tests("e2e", "suite_replicas::", &[]),
+    ] },
+    Suite { name: "upgrade", about: "a rolling update and a Helm upgrade from the first release", steps: &[
+        Tests("e2e", "suite_upgrade::", &[]),
+    ] },
     Suite { name: "attribution", about: "authors of 1,000 concurrent edits, and the audit endpoint under overload", steps: &[
         Tests("e2e", "suite_attribution::", &[]),
     ] },
@@ -61,7 +73,7 @@ pub(super) static ALL: &[Suite] = &[
         Tests("branch", "writer::trace::", &[("JOURNAL_TRACE", "1")]),
     ] },
     Suite { name: "wire", about: "corrupted requests and broken connections to the Git host", steps: &[
-        Tests("e2e", "wire::b002", &[("WIRE_FAULTS", "40"), ("WIRE_SEED", NEW_SEED)]),
+        Tests("e2e", "wire::whatever_the_wire_does", &[("WIRE_FAULTS", "40"), ("WIRE_SEED", NEW_SEED)]),
         Tests("e2e", "hosts::offsets", &[("HOSTS_ROUNDS", "10")]),
     ] },
     Suite { name: "contention", about: "two other writers push every second for two minutes", steps: &[
@@ -180,6 +192,14 @@ pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
 
 fn build_gitea() -> Result<()> {
     Tools::ensure(&[Tool::Gitea]).map(drop)
+}
+
+fn build_flux() -> Result<()> {
+    Tools::ensure(&[Tool::SourceController, Tool::KustomizeController]).map(drop)
+}
+
+fn build_argocd() -> Result<()> {
+    Tools::ensure(&[Tool::ArgoCd]).map(drop)
 }
 
 fn install_strace() -> Result<()> {

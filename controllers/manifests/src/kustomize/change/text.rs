@@ -29,7 +29,9 @@ pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result
         })
         .collect();
     let after = match values.len() {
-        0 => input(content, edits).ok_or((None, "the file cannot express the new value".to_owned())),
+        0 => {
+            input(content, edits).ok_or((None, "the file cannot express the new value".to_owned()))
+        }
         count if count == edits.len() => document(content, values),
         _ => Err((
             None,

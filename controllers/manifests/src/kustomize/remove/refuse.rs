@@ -68,8 +68,7 @@ pub(super) fn taken(path: &RepoPath) -> Refusal {
         None,
         Some(place(path, None, None)),
         Actor::Author,
-        "the path for the object's delete patch is already in use"
-            .to_owned(),
+        "the path for the object's delete patch is already in use".to_owned(),
         "move or remove the file",
     )
 }

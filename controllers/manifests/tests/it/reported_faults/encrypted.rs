@@ -590,7 +590,7 @@ fn a_rule_that_leaves_a_value_in_clear_is_refused_although_nothing_changed() {
         .replace("data|stringData", "stringData");
     bed.put(LOGIN, &clear);
     let refusal = bed.refused(&live);
-    assert!(refusal.message.contains("in clear"), "{refusal}");
+    assert!(refusal.message.contains("unencrypted"), "{refusal}");
 }
 
 #[test]

@@ -116,10 +116,7 @@ mod tests {
         assert!(sensitivity.is_sensitive(&TypeId::new("core.cozystack.io", "tenantsecrets")));
         assert!(sensitivity.is_sensitive(&TypeId::new("", "tokens")));
         let refused = sensitive_types("a/b/c,ok,/x").unwrap_err();
-        assert!(
-            refused.allowed.ends_with("invalid: a/b/c, /x"),
-            "{refused}"
-        );
+        assert!(refused.allowed.ends_with("invalid: a/b/c, /x"), "{refused}");
         let refused = sensitive_types("ConfigMap,apps/deployment").unwrap_err();
         assert!(
             refused.allowed.ends_with(

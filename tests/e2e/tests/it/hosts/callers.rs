@@ -118,7 +118,7 @@ fn case_11_a_page_to_log_in(stage: &Stage, case: &str) {
         case,
         "service=git-receive-pack",
         Fate::Answer(page),
-        "the URL does not lead to a Git server: it answers with text/html",
+        "the URL does not point to a Git server: it responds with text/html",
     );
 }
 
@@ -130,7 +130,7 @@ fn case_11_the_other_service_answers(stage: &Stage, case: &str) {
         case,
         "service=git-receive-pack",
         Fate::Answer(other),
-        "the URL does not lead to a Git server: it answers with application/x-git-upload-pack",
+        "the URL does not point to a Git server: it responds with application/x-git-upload-pack",
     );
 }
 

@@ -134,7 +134,7 @@ fn case_19_a_hidden_branch(stage: &Stage, case: &str) {
     place.wait_branch([
         "False",
         "PushRefused",
-        "shows branch main to readers and hides it",
+        "advertises branch main for fetch but not for push",
     ]);
     assert_eq!(place.tip("main"), before);
     let show = ["config", "--unset", "receive.hideRefs"];
@@ -170,7 +170,7 @@ fn case_18_names_that_git_cannot_keep_together(stage: &Stage, case: &str) {
     place.start(&mirror);
     place.edit("settings", "first");
     let said = place.wait_branch(["False", "PushRefused", "topic/old"]);
-    assert!(said.contains("topic cannot exist beside"), "{said}");
+    assert!(said.contains("topic conflicts with"), "{said}");
     assert_eq!(place.pushes(), 0, "nothing was sent");
     let away = ["branch", "-D", "topic/old"];
     place.repository.git(&away).unwrap();
