@@ -87,6 +87,14 @@ impl Tool {
         Self::Informer,
     ];
 
+    /// Returns whether only a named suite needs the tool, and builds it.
+    pub fn is_for_suite(self) -> bool {
+        matches!(
+            self,
+            Self::Gitea | Self::SourceController | Self::KustomizeController | Self::ArgoCd
+        )
+    }
+
     /// Returns the name of the program's file.
     pub fn name(self) -> &'static str {
         match self {

@@ -14,8 +14,8 @@ use super::module::Recipe;
 pub fn module_folders() -> Result<BTreeSet<PathBuf>> {
     let recipes: Vec<Recipe> = Tool::ALL
         .into_iter()
-        // A Git host has three hundred modules of its own, and none of them is about manifests.
-        .filter(|tool| *tool != Tool::Gitea)
+        // These have hundreds of modules each, which the default tests need not download.
+        .filter(|tool| !tool.is_for_suite())
         .map(Recipe::of)
         .collect::<Result<_>>()?;
     let modules: BTreeSet<&Path> = recipes

@@ -71,8 +71,7 @@ fn set_up_and_build() -> Result<Vec<TestBinary>> {
     machine::install("sshd", "openssh-server")?;
     machine::install("redis-server", "redis-server")?;
     let mut tools = Tool::ALL.to_vec();
-    // The suite that needs it builds it.
-    tools.retain(|tool| *tool != Tool::Gitea);
+    tools.retain(|tool| !tool.is_for_suite());
     build::with_tools(&tools, runner::build)
 }
 
