@@ -102,12 +102,12 @@ pub struct GitTargetSpec {
     /// Which deletions reach Git.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prune: Option<Prune>,
-    /// The FluxClaim or ArgoCDClaim in this namespace for the applier of this folder. Not implemented yet: the
+    /// The FluxClaim or ArgoCDClaim in this namespace for the applier of this folder. If omitted, an
     /// applier follows its own schedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applier_claim_ref: Option<ApplierClaimReference>,
     /// What to do after an edit is refused. Reapply asks the applier to restore the state in Git; it needs an
-    /// applier claim, which is not implemented yet.
+    /// applier claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Ignore"))]
     pub on_refusal: Option<OnRefusal>,

@@ -116,7 +116,7 @@ fn render(kind: &Kind) -> String {
 }
 
 /// Adds a table row for each field of an object, and for the fields nested in it.
-fn field_rows(object: &Value, prefix: &str, lines: &mut Vec<String>) {
+pub fn field_rows(object: &Value, prefix: &str, lines: &mut Vec<String>) {
     for (name, field) in object["properties"].as_object().into_iter().flatten() {
         let text = description(field);
         if text.starts_with("Always refused") {

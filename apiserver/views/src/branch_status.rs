@@ -19,6 +19,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use crate::Views;
+use crate::applier_status::Applier;
 use crate::time::{text, timestamp};
 
 /// The `BranchStatus` resource.
@@ -101,6 +102,9 @@ struct Status {
     last_push: Option<LastPush>,
     /// The targets that write the branch.
     targets: Vec<Target>,
+    /// The applier claims that those targets name.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    appliers: Vec<Applier>,
 }
 
 /// One condition, for kubectl wait.
@@ -434,6 +438,11 @@ fn status(view: &BranchView) -> Status {
             commit: push.commit.to_string(),
             at: text(push.at),
         }),
+        appliers: view
+            .appliers
+            .iter()
+            .map(|(claim, view)| Applier::of(claim, view))
+            .collect(),
         targets: view
             .targets
             .iter()

@@ -7,6 +7,7 @@
 //! what the kinds share, and `access` says who may see the content of objects.
 
 mod access;
+mod applier_status;
 pub mod branch_status;
 mod fields;
 mod listings;

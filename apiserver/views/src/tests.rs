@@ -218,6 +218,7 @@ fn every_field_of_every_kind_is_described() {
 
 fn view(buffered_bytes: usize) -> BranchView {
     BranchView {
+        appliers: std::collections::BTreeMap::new(),
         key: GitBranchKey {
             namespace: Namespace::new("a").unwrap(),
             name: ObjectName::new("live").unwrap(),

@@ -36,6 +36,8 @@ pub struct BranchView {
     /// The last push that the server accepted.
     pub last_push: Option<PushView>,
     pub targets: BTreeMap<TargetKey, TargetView>,
+    /// The appliers whose claims the targets name.
+    pub appliers: BTreeMap<model::ClaimKey, crate::ApplierView>,
 }
 
 impl BranchView {

@@ -7,6 +7,7 @@
 //! [`metrics`] lives here because metrics are also read without reaching the actor: gauges are computed from the views
 //! at scrape time. Every crate that records metrics depends on this one.
 
+pub mod applier_view;
 pub mod branch_view;
 pub mod directory;
 pub mod explanation;
@@ -14,6 +15,10 @@ pub mod metrics;
 pub mod publish;
 pub mod source_view;
 
+pub use applier_view::{
+    ApplierView, ApplyCounts, ApplyFailure, ApplyPhase, ApplyReason, FollowedCommit, Leftover,
+    MAX_LEFTOVERS,
+};
 pub use branch_view::{
     BaseView, BranchView, CollectionProgress, FolderState, IntakeState, JournalState, LayoutView,
     ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind, PushView,

@@ -105,4 +105,21 @@ impl Catalogs for CatalogsByTarget {
             .read_as(object, version, &cluster.settings);
         tokio::runtime::Handle::current().block_on(read)
     }
+
+    fn list(
+        &self,
+        target: &TargetKey,
+        served: &model::ServedType,
+        namespace: Option<&model::Namespace>,
+        name: Option<&str>,
+    ) -> Result<Vec<DesiredObject>, String> {
+        let clusters = self.clusters.load_full();
+        let cluster = clusters
+            .get(target)
+            .ok_or("the target has no source any more")?;
+        let list = cluster
+            .connection
+            .look_up(served, namespace, name, &cluster.settings);
+        tokio::runtime::Handle::current().block_on(list)
+    }
 }

@@ -121,6 +121,7 @@ pub(crate) enum Command {
     Refresh(GitBranchKey),
     PushNotice(GitBranchKey),
     WriterOf(TargetKey, oneshot::Sender<Option<BranchWriter>>),
+    MirrorOf(TargetKey, oneshot::Sender<Option<Arc<crate::Mirror>>>),
     KeepSource(Box<SourceOrder>),
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
@@ -221,6 +222,33 @@ impl FleetHandle {
         let (reply, answer) = oneshot::channel();
         self.send(Command::WriterOf(target.clone(), reply)).await?;
         answer.await.map_err(|_| FleetGone)
+    }
+
+    /// Returns the current resourceVersion of each collection of a target. Those that cannot be read are left out.
+    pub async fn fences(&self, target: &TargetKey) -> Vec<(TargetKey, Collection, String)> {
+        let (reply, answer) = oneshot::channel();
+        let _gone = self.send(Command::MirrorOf(target.clone(), reply)).await;
+        let Ok(Some(mirror)) = answer.await else {
+            return Vec::new();
+        };
+        let view = mirror.source.now();
+        let mut reads = Vec::new();
+        for (collection, served) in view
+            .targets
+            .get(target)
+            .into_iter()
+            .flat_map(|streams| &streams.served)
+        {
+            let read = mirror
+                .connection
+                .fence(collection, served, &mirror.settings);
+            reads.push(async move { Some((target.clone(), collection.clone(), read.await?)) });
+        }
+        futures::future::join_all(reads)
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// Keeps a source running while a target uses it. Another stamp replaces it.

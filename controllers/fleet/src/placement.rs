@@ -119,6 +119,7 @@ mod tests {
             branch: GitBranchKey::new(namespace.clone(), name(branch)),
             source: KubeProviderKey::new(namespace.clone(), name("local")),
             config: TargetConfig {
+                coordination: None,
                 key: TargetKey::new(namespace, name("apps")),
                 folder: FolderPath::root(),
                 window: CommitWindow {

@@ -39,6 +39,9 @@ pub struct CycleRequest {
     /// The saves that pending writes and drafts carry.
     #[serde(default)]
     pub saves: Vec<crate::save::SaveWrite>,
+    /// Questions about applied commits.
+    #[serde(default)]
+    pub history: crate::applier::HistoryQueries,
 }
 
 /// Result of one Git cycle.
@@ -63,6 +66,9 @@ pub struct CycleOutcome {
     pub fetches: Vec<FetchReason>,
     /// Those of the doubtful commits that are on the branch.
     pub landed: BTreeSet<CommitId>,
+    /// The answers to the questions about applied commits.
+    #[serde(default)]
+    pub history: crate::applier::HistoryAnswers,
     /// What went wrong.
     pub cycle_error: Option<CycleError>,
 }
@@ -173,6 +179,9 @@ pub struct Verdict {
     pub retained: BTreeSet<ResourceId>,
     /// Counts for the remaining objects.
     pub tally: Tally,
+    /// Empty unless the folder is coordinated.
+    #[serde(default)]
+    pub findings: crate::applier::Findings,
 }
 
 /// The writes that reached the remote.

@@ -5,6 +5,7 @@
 //! carries out its [`effect`]s. [`cycle`] and [`journal`] are the values that it exchanges with the Git job and the
 //! journal, [`commit_message`] renders commit messages, and [`record`] is the format for replaying a run.
 
+pub mod applier;
 pub mod commit_message;
 pub mod cycle;
 pub mod effect;

@@ -68,6 +68,8 @@ pub enum BranchMessage {
     Save(crate::save::AcceptedSave),
     /// The outcome of this save has been reported and can be dropped.
     ForgetSave(model::Uid),
+    /// A report from the dispatcher of an applier claim.
+    Applier(model::ClaimKey, crate::applier::ApplierReport),
     /// Read the remote's refs and scan the folders again.
     Refresh,
     /// The branch is being released: publish or refuse the remaining writes, then stop.
@@ -110,6 +112,9 @@ pub struct TargetConfig {
     pub encryption: Option<String>,
     /// Whether no new commit is planned for it.
     pub suspended: bool,
+    /// Set if the folder is shared with an applier.
+    #[serde(default)]
+    pub coordination: Option<crate::applier::Coordination>,
 }
 
 /// The timers that close a commit window.

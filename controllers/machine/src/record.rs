@@ -74,6 +74,9 @@ pub fn effects_without_content(effects: &[Effect]) -> Vec<Effect> {
 }
 
 fn strip_request(request: &mut CycleRequest) {
+    for query in &mut request.history.removals {
+        strip_change(&mut query.delivery.change);
+    }
     for draft in &mut request.drafts {
         let mut bare = Draft::clone(draft);
         match &mut bare.kind {

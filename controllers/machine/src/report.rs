@@ -27,12 +27,14 @@ pub(crate) fn view(state: &BranchState) -> BranchView {
             .drafts()
             .iter()
             .map(|draft| unpublished_objects(draft))
-            .sum(),
+            .sum::<usize>()
+            + state.parked_changes(None),
         buffered_bytes: state.buffered(),
         publication: publication(state),
         intake: state.intake(),
         journal: JournalState::Off,
         last_push: state.last_push().cloned(),
+        appliers: state.applier_views(),
         targets: state
             .targets()
             .all()
@@ -125,7 +127,12 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         collections: target.collections.clone(),
         retention: target.retention(),
         last_commit: target.last_commit.clone(),
-        pending_objects: in_window + closed + decided + recovered + state.deferred_removals(key),
+        pending_objects: in_window
+            + closed
+            + decided
+            + recovered
+            + state.deferred_removals(key)
+            + state.parked_changes(Some(key)),
         resync_needed: target.resync_needed(),
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::applier::Writer;
 use crate::author::Author;
 use crate::name::TargetKey;
 use crate::object::DesiredObject;
@@ -20,6 +21,9 @@ pub struct Delivery {
     pub change: Change,
     /// The author of the change.
     pub author: Author,
+    /// Whether a user or the applier made the change.
+    #[serde(default, skip_serializing_if = "Writer::is_user")]
+    pub writer: Writer,
 }
 
 /// A change to an object.
@@ -101,6 +105,16 @@ impl Delivery {
 }
 
 impl Change {
+    /// Returns the resourceVersion of the change.
+    pub fn resource_version(&self) -> &str {
+        match self {
+            Self::Upsert { object, .. } => object.resource_version(),
+            Self::Remove {
+                resource_version, ..
+            } => resource_version,
+        }
+    }
+
     /// Returns the operation as commit messages and metrics name it.
     pub fn operation(&self) -> Operation {
         match self {

@@ -4,8 +4,10 @@
 //! only validates and classifies values; it has no access to Git, Kubernetes clients, files or clocks. Start with
 //! [`name`] and [`path`], then [`resource`], [`object`] and [`delivery`]. [`refusal`] describes decisions not to write.
 
+pub mod applier;
 pub mod author;
 pub mod delivery;
+pub mod fields;
 pub mod files;
 pub mod layout;
 pub mod name;
@@ -19,8 +21,10 @@ pub mod secret;
 pub mod selector;
 pub mod time;
 
+pub use applier::{Applier, ApplierKind, ClaimKey, Writer};
 pub use author::{Author, Identity, Signature};
 pub use delivery::{Change, Delivery, Operation, Snapshot};
+pub use fields::FieldPath;
 pub use files::{
     Content, ContentId, Contents, Directory, FileChange, FileEntry, FileTree, Files, FilesInMemory,
     LARGEST_FILE, Named, Node, Nodes, ReadError, Unusable,

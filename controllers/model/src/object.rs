@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
+use crate::fields::{FieldPath, Ownership};
 use crate::name::Uid;
 use crate::resource::{ResourceId, Sensitivity, ServedType};
 
@@ -49,6 +50,12 @@ pub struct DesiredObject {
     pub(crate) digest: ObjectDigest,
     pub(crate) content_digest: ObjectDigest,
     pub(crate) size: usize,
+    /// The fields to write, in a folder that is shared with an applier; `None` is the whole object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) changed: Option<Vec<FieldPath>>,
+    /// Its [`Ownership`] as JSON text, in such a folder.
+    #[serde(skip)]
+    pub(crate) ownership: Option<Arc<str>>,
 }
 
 /// The first half of the SHA-256 of an object's content, serialized as hex. A withheld digest is all zeros and
@@ -87,6 +94,8 @@ pub enum Filler {
         /// The field manager name.
         manager: String,
     },
+    /// An applier claim, to hold its applier. A document that has the field keeps its value.
+    Claim,
 }
 
 /// The applier that manages an object, according to its labels or annotations.
@@ -122,6 +131,8 @@ pub enum LeftOut {
         /// The owner as `Kind/name`.
         owner: String,
     },
+    /// The folder is shared with an applier, and the object belongs to a different one.
+    OtherApplier,
     /// The object is being deleted, so it is no longer desired.
     Terminating,
     /// The object has no usable name, namespace or kind.
@@ -138,7 +149,7 @@ impl LeftOut {
             Self::ClusterGenerated {
                 protects_document, ..
             } => *protects_document,
-            Self::ControllerOwned { .. } | Self::Malformed { .. } => true,
+            Self::ControllerOwned { .. } | Self::OtherApplier | Self::Malformed { .. } => true,
             Self::Terminating => false,
         }
     }
@@ -173,6 +184,68 @@ impl DesiredObject {
     /// Returns the desired content. It is stored as JSON text and parsed on each call.
     pub fn value(&self) -> Map<String, Value> {
         serde_json::from_slice(&self.content).unwrap_or_default()
+    }
+
+    /// Returns the value with the withheld fields in their places.
+    pub fn value_with_withheld(&self) -> Value {
+        let mut value = Value::Object(self.value());
+        for field in &self.withheld {
+            let place = field.path.iter().try_fold(&mut value, |at, key| {
+                if at.is_null() {
+                    *at = Value::Object(Map::new());
+                }
+                match at {
+                    Value::Array(items) => items.get_mut(key.parse::<usize>().ok()?),
+                    Value::Object(map) => Some(map.entry(key.as_str()).or_insert(Value::Null)),
+                    _ => None,
+                }
+            });
+            if let Some(place) = place {
+                place.clone_from(&field.value);
+            }
+        }
+        value
+    }
+
+    /// Returns the only fields that are written to an existing document; `None` is the whole object.
+    pub fn changed_fields(&self) -> Option<&[FieldPath]> {
+        self.changed.as_deref()
+    }
+
+    /// Returns a copy, without ownership, of which only these fields are written. The paths of a sensitive object stop
+    /// at lists, because the keys of items are values.
+    #[must_use]
+    pub fn restricted_to(&self, mut fields: Option<Vec<FieldPath>>) -> Self {
+        if let Some(fields) = &mut fields {
+            if self.is_sensitive() {
+                *fields = fields.drain(..).map(FieldPath::without_items).collect();
+            }
+            fields.sort();
+            fields.dedup();
+        }
+        Self {
+            changed: fields,
+            ownership: None,
+            ..self.clone()
+        }
+    }
+
+    /// Attaches the object's field managers.
+    #[must_use]
+    pub fn with_ownership(mut self, ownership: &Ownership) -> Self {
+        self.ownership = serde_json::to_string(ownership).ok().map(Arc::from);
+        self
+    }
+
+    /// Returns whether field managers are attached.
+    pub fn has_ownership(&self) -> bool {
+        self.ownership.is_some()
+    }
+
+    /// Returns the attached field managers, if any. They are kept as text and read at each call.
+    pub fn ownership(&self) -> Ownership {
+        let parsed = self.ownership.as_deref().map(serde_json::from_str);
+        parsed.and_then(Result::ok).unwrap_or_default()
     }
 
     /// Returns the fields that are compared only where a document holds them.
@@ -227,6 +300,7 @@ impl DesiredObject {
             content: text_of(&value),
             withheld: Vec::new(),
             filled: Vec::new(),
+            ownership: None,
             ..self.clone()
         };
         if self.is_sensitive() {

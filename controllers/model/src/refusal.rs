@@ -121,6 +121,10 @@ vocabulary!(
         UnresolvedKrm = "unresolved-krm",
         /// A known type in the wrong namespace.
         OutOfScope = "out-of-scope",
+        /// Several generations of a generated object exist, and none is known to be the current one.
+        AmbiguousGeneration = "ambiguous-generation",
+        /// The name of a new object lacks the prefix or suffix that the kustomization adds.
+        NameNotBuildable = "name-not-buildable",
     }
 );
 

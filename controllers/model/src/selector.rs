@@ -36,6 +36,29 @@ impl Selector {
         self.0.is_empty()
     }
 
+    /// Returns whether an object with these labels is selected.
+    pub fn matches<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
+        let mut is_in_set = false;
+        let terms = self.0.split(|character| {
+            is_in_set = (is_in_set || character == '(') && character != ')';
+            character == ',' && !is_in_set
+        });
+        let is_among = |key: &str, values: &str| {
+            let mut values = values.trim_end_matches(')').split(',');
+            label(key).is_some_and(|value| values.any(|listed| listed == value))
+        };
+        terms.filter(|term| !term.is_empty()).all(|term| {
+            if let Some((key, values)) = term.split_once(" notin (").or(term.split_once("!=")) {
+                !is_among(key, values)
+            } else if let Some((key, values)) = term.split_once(" in (").or(term.split_once('=')) {
+                is_among(key, values)
+            } else {
+                term.strip_prefix('!')
+                    .map_or(label(term).is_some(), |key| label(key).is_none())
+            }
+        })
+    }
+
     /// Returns the text for the `labelSelector` parameter.
     pub fn as_str(&self) -> &str {
         &self.0
@@ -181,6 +204,26 @@ mod tests {
                 Selector::new(&BTreeMap::new(), std::slice::from_ref(&bad)).is_err(),
                 "{bad:?}"
             );
+        }
+    }
+
+    #[test]
+    fn labels_are_matched_against_every_term() {
+        let selector =
+            Selector("!gone,app,env in (a,b),team!=x,tier notin (c,d),zone=1".to_owned());
+        let matches = |extra: (&'static str, &'static str)| {
+            let labels = BTreeMap::from([("app", ""), ("env", "b"), ("zone", "1"), extra]);
+            selector.matches(|key| labels.get(key).copied())
+        };
+        assert!(matches(("tier", "e")) && Selector::everything().matches(|_| None));
+        for wrong in [
+            ("gone", ""),
+            ("env", "c"),
+            ("team", "x"),
+            ("tier", "d"),
+            ("zone", "2"),
+        ] {
+            assert!(!matches(wrong), "{wrong:?}");
         }
     }
 }

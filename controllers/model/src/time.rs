@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 pub type Millis = u64;
 
 /// One moment on both clocks. It can be written to a file and read back, so a recorded run can be replayed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Now {
     /// Milliseconds since the process started; never goes back. Deadlines are computed from it.
     pub monotonic: Millis,

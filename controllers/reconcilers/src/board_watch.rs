@@ -339,6 +339,7 @@ mod tests {
             (TargetKey::from(&place(name)), view)
         };
         BranchView {
+            appliers: std::collections::BTreeMap::new(),
             key: GitBranchKey::from(&place("live")),
             repository: RepositoryUrl::new("https://git.example.com/r")
                 .unwrap()

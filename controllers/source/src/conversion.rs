@@ -43,6 +43,38 @@ impl Connection {
         }
     }
 
+    /// Lists the mirrorable objects of a type in a namespace, or the one with a name.
+    ///
+    /// # Errors
+    /// Returns a message that is safe to show if the request fails.
+    pub async fn look_up(
+        &self,
+        served: &ServedType,
+        namespace: Option<&model::Namespace>,
+        name: Option<&str>,
+        settings: &Settings,
+    ) -> Result<Vec<DesiredObject>, String> {
+        let served = Arc::new(served.clone());
+        let collection = Collection {
+            type_id: served.type_id.clone(),
+            scope: namespace.cloned().map_or(Scope::Cluster, Scope::Namespace),
+            selector: Selector::everything(),
+        };
+        let mut asked = ListParams::default();
+        if let Some(name) = name {
+            asked = asked.fields(&format!("metadata.name={name}"));
+        }
+        let api = KubeCollection::new(self.0.clone(), &collection, &served, settings);
+        let listed = tokio::time::timeout(TIMEOUT, api.list_with(&asked)).await;
+        let listed = listed.map_err(|_| "the API server did not answer in time")?;
+        let objects = listed.map_err(|api_error| api_error.message)?.objects;
+        let desired = objects.into_iter().filter_map(|value| {
+            let served = Arc::clone(&served);
+            sanitize(&LiveObject { served, value }).ok()
+        });
+        Ok(desired.collect())
+    }
+
     async fn convert(
         &self,
         object: &DesiredObject,

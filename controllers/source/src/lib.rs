@@ -9,6 +9,7 @@
 //! `watch::session`, and last `watch::run` and `actor`, which do the I/O.
 
 pub mod declaration;
+mod fence;
 pub mod handle;
 pub mod settings;
 pub mod sink;

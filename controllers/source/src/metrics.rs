@@ -50,6 +50,8 @@ label!(
         ClusterGenerated = "cluster_generated",
         /// A controller derives the object.
         ControllerOwned = "controller_owned",
+        /// The object belongs to another applier than the folder's.
+        OtherApplier = "other_applier",
     }
 );
 
@@ -133,6 +135,12 @@ const EVENTS: FamilySpec<6> = FamilySpec {
     ],
     meaning: "Live watch events by outcome; initial events become a snapshot and are not counted here.",
     act: "stream_error or route_failed grow steadily: read the StreamsRunning condition of the target.",
+};
+const OWNERSHIP_CONFLICTS: FamilySpec<2> = FamilySpec {
+    name: "apply_ownership_conflicts_total",
+    labels: ["gittarget_namespace", "gittarget_name"],
+    meaning: "Watch events and snapshot objects left out of a coordinated folder because another applier owns them.",
+    act: "It grows and those objects should be mirrored: give them a GitTarget of their own.",
 };
 const HANDLING: FamilySpec<3> = FamilySpec {
     name: "watch_event_handling_seconds",
@@ -234,6 +242,7 @@ const SECONDS: &[f64] = &[
 #[derive(Clone)]
 pub struct Metrics {
     events: Family<IntCounter, 6>,
+    ownership_conflicts: Family<IntCounter, 2>,
     handling: Family<Histogram, 3>,
     sessions_ended: Family<IntCounter, 6>,
     replay: Family<Histogram, 5>,
@@ -261,6 +270,7 @@ impl Metrics {
         gauges(registrar, directory)?;
         Ok(Self {
             events: registrar.counter(EVENTS)?,
+            ownership_conflicts: registrar.counter(OWNERSHIP_CONFLICTS)?,
             handling: registrar.histogram(HANDLING, SECONDS)?,
             sessions_ended: registrar.counter(SESSIONS_ENDED)?,
             replay: registrar.histogram(REPLAY, SECONDS)?,
@@ -384,6 +394,13 @@ impl WatchMetrics {
             .handling
             .with(served)
             .observe(took.as_secs_f64());
+    }
+
+    pub(crate) fn ownership_conflicts(&self, count: u64) {
+        if count > 0 {
+            let target = self.target.each_ref().map(String::as_str);
+            self.metrics.ownership_conflicts.with(target).inc_by(count);
+        }
     }
 
     pub(crate) fn session_ended(&self, reason: SessionEnd) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use board::FolderState;
+use machine::applier::Findings;
 use manifests::object_diff::DiffBase;
 use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome};
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
@@ -51,9 +52,19 @@ impl Cycle<'_> {
             Ok(snapshot) => snapshot,
             Err(error) => return refuse_folder(&error, &target.folder),
         };
+        let reduced = match (&draft.kind, &draft.base) {
+            (DraftKind::Resync(objects), Some(base)) => {
+                self.reduce_snapshot(objects, base, &snapshot.files, &policy)?
+            }
+            _ => None,
+        };
+        let (intents, mut findings) = match reduced {
+            Some((intent, findings)) => (vec![intent], findings),
+            None => (intents(draft), Findings::default()),
+        };
         let outcome = self.plan(
             &snapshot.files,
-            &intents(draft),
+            &intents,
             &policy,
             &target.key,
             draft.closed_at,
@@ -63,6 +74,14 @@ impl Cycle<'_> {
         }
         let retained = retained(&outcome);
         let refused = refused(&outcome);
+        if target.coordination.is_some() && !refused.is_empty() {
+            let upserts = manifests::DecidedActions::capturing(&intents).upserts;
+            let edited = upserts.iter().map(|object| object.id());
+            findings.reappliable = self.existing(
+                &target.folder,
+                edited.filter(|id| refused.contains_key(*id)),
+            );
+        }
         let tally = tally(&draft.kind, &outcome);
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));
@@ -77,6 +96,7 @@ impl Cycle<'_> {
                 refused,
                 retained,
                 tally,
+                findings,
             }))),
             Err((CommitError::Store(error), folder)) => refuse_folder(&error, &folder),
             Err((CommitError::CycleError(cycle_error), _)) => Err(cycle_error),

@@ -49,6 +49,20 @@ pub trait Catalogs: Send + Sync {
     ) -> Result<Option<DesiredObject>, String> {
         Ok(None)
     }
+
+    /// Lists the live objects of a type in a namespace, or the one with a name. May block.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be queried.
+    fn list(
+        &self,
+        _target: &TargetKey,
+        _served: &model::ServedType,
+        _namespace: Option<&model::Namespace>,
+        _name: Option<&str>,
+    ) -> Result<Vec<DesiredObject>, String> {
+        Ok(Vec::new())
+    }
 }
 
 /// Provides each target's encryption keys and the commit signing key. Keys never travel in messages, because messages
@@ -99,6 +113,8 @@ pub struct GitContext {
     pub(super) projection: Option<Projection>,
     /// Parsed target folders, updated incrementally from commit to commit.
     pub(super) folders: Folders,
+    /// The same for applied commits of coordinated folders.
+    pub(super) earlier_folders: Folders,
     /// Earliest time to retry a failed store renewal.
     pub(super) renew_after: Option<Instant>,
     /// Records pushes; `None` disables recording.
@@ -219,6 +235,7 @@ impl GitContext {
             base_commit: None,
             projection: None,
             folders: Folders::default(),
+            earlier_folders: Folders::default(),
             renew_after: None,
             ledger: None,
             fence: None,
@@ -338,6 +355,7 @@ impl GitContext {
         self.projection = None;
         self.base_commit = None;
         self.folders = Folders::default();
+        self.earlier_folders = Folders::default();
         if let Err(cycle_error) = remove_folder(&self.folder) {
             tracing::warn!(branch = %self.identity.key, "{}", cycle_error.message);
         }
@@ -377,6 +395,7 @@ pub fn policy_of(
         .clone_from(&target.source_namespaces);
     policy.placement = target.placement.clone();
     policy.kustomize = target.kustomize;
+    policy.applier = target.coordination.as_ref().map(|it| it.applier.clone());
     policy.bootstrap = true;
     policy
 }

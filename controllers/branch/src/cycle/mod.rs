@@ -5,6 +5,7 @@
 //! plain values. Retry timing and cooldowns belong to the state machine.
 
 mod batch;
+mod coordinated;
 mod cycle_error;
 mod decide;
 mod git_context;

@@ -97,6 +97,7 @@ impl Cycle<'_> {
             || !self.request.unanswered.is_empty()
             || !self.request.doubtful.is_empty()
             || self.has_undecided_save()
+            || self.request.history != machine::applier::HistoryQueries::default()
             || self.git.base_commit.is_none();
         if needs_ls_remote {
             self.ls_remote()?;
@@ -105,6 +106,7 @@ impl Cycle<'_> {
             }
             self.settle_unanswered()?;
         }
+        self.answer_queries()?;
         let mut losses = 0;
         while losses < ATTEMPTS {
             if self.outcome.lost_races > 0 && Instant::now() >= deadline {
@@ -171,6 +173,11 @@ impl Cycle<'_> {
         let pending = &self.pending;
         let is_configured = |key: &TargetKey| targets.iter().any(|target| target.key == *key);
         self.git.inspection.retain_targets(is_configured);
+        self.git.earlier_folders.keep(|path| {
+            targets
+                .iter()
+                .any(|target| target.folder == *path && target.coordination.is_some())
+        });
         self.git.folders.keep(|path| {
             targets.iter().any(|target| target.folder == *path)
                 || pending.iter().any(|write| write.target.folder == *path)
@@ -218,7 +225,11 @@ impl Cycle<'_> {
     }
 
     /// Returns whether a sent commit is in the tip's history, fetching more history if needed.
-    fn history_holds(&mut self, tip: &CommitId, sent: &Unanswered) -> Result<bool, CycleError> {
+    pub(super) fn history_holds(
+        &mut self,
+        tip: &CommitId,
+        sent: &Unanswered,
+    ) -> Result<bool, CycleError> {
         let GitContext { remote, store, .. } = &mut *self.git;
         let store = store.as_mut().ok_or_else(store_is_closed)?;
         loop {

@@ -251,6 +251,7 @@ impl Cycle<'_> {
                 continue;
             }
             match self.git.catalogs.read_as(target, &object, &version) {
+                // The changed fields have other paths in that version, so the whole object is written.
                 Ok(read) => converted.extend(read.map(|read| Intent::Upsert(Arc::new(read)))),
                 Err(why) => {
                     tracing::warn!(%target, object = %object.id(), version, "cannot read the object in its document's API version: {why}");

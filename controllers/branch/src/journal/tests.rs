@@ -130,6 +130,7 @@ fn delivery(kind: &str, name: &str, value: &str, by: &str) -> Delivery {
         value: object.as_object().unwrap().clone(),
     };
     Delivery {
+        writer: model::Writer::User,
         target: TargetKey::new(namespace.clone(), ObjectName::new("demo").unwrap()),
         collection: Collection {
             type_id,

@@ -150,6 +150,9 @@ impl Fleet {
                         handle: slot.handle.clone(),
                     }));
             }
+            Command::MirrorOf(target, reply) => {
+                let _gone = reply.send(self.lookups.mirrors.now().get(&target).cloned());
+            }
             Command::Refresh(key) => {
                 if let Some(slot) = self.branches.get(&key) {
                     let _gone = slot.handle.notify(BranchMessage::Refresh).await;
@@ -402,6 +405,11 @@ impl Fleet {
                     generation: order.generation,
                     sink: Arc::clone(&branch.sink) as Arc<dyn source::Sink>,
                     rules: order.rules.clone(),
+                    applier: order
+                        .config
+                        .coordination
+                        .as_ref()
+                        .map(|it| it.applier.clone()),
                 };
                 source.handle.declare(declaration).await.is_ok()
             }

@@ -184,6 +184,7 @@ fn leave_a_journal(data: &Path) -> std::path::PathBuf {
         sensitive: false,
     };
     let delivery = Delivery {
+        writer: model::Writer::User,
         target: TargetKey::new(namespace.clone(), ObjectName::new("demo").unwrap()),
         collection: Collection {
             type_id: type_id.clone(),

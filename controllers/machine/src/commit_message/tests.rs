@@ -29,6 +29,7 @@ fn served(resource: &str, kind: &str) -> Arc<ServedType> {
 
 fn delivery(change: Change) -> Delivery {
     Delivery {
+        writer: model::Writer::User,
         target: TargetKey::new(namespace(), name("shop")),
         collection: Collection {
             type_id: TypeId::new("", "configmaps"),

@@ -4,6 +4,7 @@
 //! [`window`] collects changes, [`writes`] queues them, [`targets`] tracks each folder, [`retry`] handles backoff,
 //! [`permit`] gates cycles, and [`recovery`] handles a previous writer's journal. This file sequences them.
 
+mod applies;
 mod outcome;
 mod permit;
 mod recovery;
@@ -19,7 +20,7 @@ mod writes;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use board::{BranchView, IntakeState, ProvedBy, PushView};
+use board::{BranchView, IntakeState, ProvedBy, PublicationErrorKind, PushView};
 use model::{BranchName, CommitId, GitBranchKey, Millis, Now, RepositoryId, Signature, TargetKey};
 use serde::{Deserialize, Serialize};
 
@@ -111,6 +112,7 @@ pub struct BranchState {
     recovery: Recovery,
     saves: saves::Saves,
     removals: Removals,
+    applies: applies::Applies,
     /// Writes settled in this step.
     settled: Vec<Settled>,
     /// Accepted changes dropped in this step.
@@ -119,8 +121,7 @@ pub struct BranchState {
     stopped: bool,
 }
 
-/// Maximum number of failed publish attempts during shutdown: enough for a transient error, without letting an
-/// unavailable host delay the next process.
+/// How often a push may be refused while the process stops. An outage is retried for the whole budget instead.
 const MAX_DRAIN_ATTEMPTS: u32 = 4;
 
 /// How often the remote is read while a target has refusals. A fix in Git causes no Kubernetes event.
@@ -162,6 +163,7 @@ impl BranchState {
             recovery: Recovery::default(),
             saves: saves::Saves::default(),
             removals: Removals::default(),
+            applies: applies::Applies::default(),
             settled: Vec::new(),
             dropped: Vec::new(),
             stopping: None,
@@ -172,6 +174,7 @@ impl BranchState {
     /// Handles one event at the given time and returns the effects to run.
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
+        self.applies.now = now;
         match event {
             Event::Recovered {
                 deliveries,
@@ -198,6 +201,7 @@ impl BranchState {
         self.close_window_if_full(now);
         self.stop_waiting_if_due(now);
         self.tidy_saves(now);
+        self.advance_applies(now);
         self.settle_intake();
         if !self.settled.is_empty() {
             effects.push(Effect::Settle(std::mem::take(&mut self.settled)));
@@ -228,10 +232,17 @@ impl BranchState {
             .filter(|stopping| self.cycle != CycleState::Runs && !self.waits_insisting(*stopping))
             .map(|stopping| stopping.give_up_at);
         let waiting = self.recovery.waits_until();
-        [window, cycle, give_up, waiting, self.saves.next_deadline()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            window,
+            cycle,
+            give_up,
+            waiting,
+            self.saves.next_deadline(),
+            self.applies.next_deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Returns the state to publish on the board.
@@ -274,12 +285,14 @@ impl BranchState {
                     self.changed_meanwhile.insert(config.key.clone());
                 }
                 let key = config.key.clone();
+                self.coordinate(now, &config);
                 if self.targets.configure(*config) {
                     self.ls_remote_wanted = true;
                 }
                 self.take_recovered(now, &key);
             }
             BranchMessage::WithdrawTarget(key) => {
+                self.end_coordination(now, &key);
                 if self
                     .window
                     .as_ref()
@@ -297,6 +310,7 @@ impl BranchState {
             BranchMessage::CredentialChanged => self.try_at_once(now),
             BranchMessage::Save(accepted) => self.take_save(now, accepted),
             BranchMessage::ForgetSave(uid) => self.forget_save(&uid),
+            BranchMessage::Applier(claim, report) => self.take_report(now, &claim, report),
             BranchMessage::PushNotice => {
                 if !self.saves.holds_window() {
                     self.close_window(now);
@@ -351,6 +365,7 @@ impl BranchState {
         let publish = (!self.pending.is_empty()).then(|| self.publish_at());
         let at_once = (!self.drafts.is_empty()
             || self.ls_remote_wanted
+            || self.applies.has_queries()
             || !self.unanswered.is_empty()
             || self.recovery.is_unresolved())
         .then_some(0);
@@ -366,7 +381,9 @@ impl BranchState {
     /// before it is pushed.
     fn publish_at(&self) -> Millis {
         let is_snapshot = |write: &Arc<PendingWrite>| write.source == WriteSource::Resync;
-        if self.pending.iter().any(is_snapshot) && self.targets.awaits_first_snapshot_push() {
+        let is_first =
+            self.pending.iter().any(is_snapshot) && self.targets.awaits_first_snapshot_push();
+        if is_first || self.applies.is_flushing() {
             return 0;
         }
         match (&self.last_push, self.stopping) {
@@ -401,6 +418,7 @@ impl BranchState {
             pending: self.pending.iter().cloned().collect(),
             drafts: self.drafts.iter().cloned().collect(),
             saves: self.saves.writes(),
+            history: self.history_queries(),
         };
         self.ls_remote_wanted = false;
         self.cycle = CycleState::Runs;
@@ -423,14 +441,21 @@ impl BranchState {
             self.drafts.len() + self.pending.len() + usize::from(self.recovery.is_unresolved());
         let out_of_time = now.monotonic >= stopping.give_up_at && !self.waits_insisting(stopping);
         let retry_at = self.retry.as_ref().map(|retry| retry.retry_at.monotonic);
-        let is_hopeless = stopping.failures >= MAX_DRAIN_ATTEMPTS
+        let may_pass = self.retry.as_ref().is_some_and(|retry| {
+            matches!(
+                retry.cycle_error,
+                PublicationErrorKind::Unreachable | PublicationErrorKind::Contended
+            )
+        });
+        let is_hopeless = (stopping.failures >= MAX_DRAIN_ATTEMPTS && !may_pass)
             || (!stopping.insist && retry_at >= Some(stopping.give_up_at));
         if unpublished == 0 || out_of_time || is_hopeless {
             self.stopped = true;
             if stopping.insist {
                 self.give_up_saves(now, effects);
             }
-            let unpublished = unpublished + self.removals.deferred_count();
+            let unpublished =
+                unpublished + self.removals.deferred_count() + self.applies.parked_count(None);
             effects.push(Effect::Stopped { unpublished });
         }
     }
@@ -456,7 +481,8 @@ impl BranchState {
             .map_or(0, |window| window.bytes(self.settings.item_charge));
         let drafts: usize = self.drafts.iter().map(|draft| draft.bytes).sum();
         let pending: usize = self.pending.iter().map(|write| write.bytes).sum();
-        window + drafts + pending + self.recovery.held_bytes(self.settings.item_charge)
+        let parked = self.applies.parked_bytes(self.settings.item_charge);
+        window + drafts + pending + parked + self.recovery.held_bytes(self.settings.item_charge)
     }
 }
 

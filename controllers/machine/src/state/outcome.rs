@@ -26,6 +26,7 @@ impl BranchState {
     ) {
         self.cycle = CycleState::Rests;
         self.saves.note_refusals(&outcome);
+        self.note_tip(&outcome);
         if let Some(proved) = outcome.base {
             self.take_base(now, proved);
         }
@@ -183,6 +184,7 @@ impl BranchState {
         verdict: Verdict,
         effects: &mut Vec<Effect>,
     ) {
+        self.note_verdict(draft, &verdict);
         let key = draft.target_key().clone();
         if let Some(target) = self.targets.get_mut(&key) {
             target.folder = FolderState::Accepted;
@@ -224,11 +226,21 @@ impl BranchState {
         let collection_of =
             |id: &ResourceId| draft.collections().into_iter().find(|one| one.holds(id));
         let judged = |id: &ResourceId| match &draft.kind {
-            super::DraftKind::Window { entries, .. } => {
-                entries.iter().any(|entry| entry.object_id() == id)
-            }
+            super::DraftKind::Window { entries, .. } => entries
+                .iter()
+                .any(|entry| entry.object_id() == id && !is_partial(entry)),
             super::DraftKind::Resync(snapshot) => snapshot.collection.holds(id),
         };
+        if let super::DraftKind::Window { entries, .. } = &draft.kind {
+            // Writing some fields of an object does not show whether its other ones are still refused.
+            for entry in entries.iter().filter(|entry| is_partial(entry)) {
+                if target.refused.contains_key(entry.object_id())
+                    && !refused.contains_key(entry.object_id())
+                {
+                    target.lost.insert(entry.collection.clone());
+                }
+            }
+        }
         let known = std::mem::take(&mut target.refused);
         target.refused = known
             .iter()
@@ -268,6 +280,7 @@ impl BranchState {
                     self.settle(before.numbers.clone(), how);
                 }
                 self.pending.remove(position);
+                self.note_write_settled(before.id, false);
                 self.advance_published(&before);
             }
         }
@@ -328,6 +341,7 @@ impl BranchState {
             if let Some(write) = self.pending.pop_front() {
                 self.settle(write.numbers.clone(), Settlement::Published);
                 self.save_published(now, &write);
+                self.note_write_settled(write.id, true);
                 self.advance_published(&write);
                 self.note_commit(&write.target.key, &write.commit);
                 effects.push(Effect::Announce(Box::new(self.announce(&write))));
@@ -378,6 +392,10 @@ fn reported(target: &TargetKey, refusals: Vec<Refusal>) -> impl Iterator<Item = 
         .into_iter()
         .take(NAMED_OBJECTS)
         .map(move |refusal| report_refused(&target, refusal))
+}
+
+fn is_partial(entry: &model::Delivery) -> bool {
+    matches!(&entry.change, model::Change::Upsert { object, .. } if object.changed_fields().is_some())
 }
 
 fn report_refused(target: &TargetKey, refusal: Refusal) -> Effect {

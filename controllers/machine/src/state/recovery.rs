@@ -120,6 +120,7 @@ impl Recovery {
             BranchMessage::Deliver(_)
             | BranchMessage::Snapshot(_)
             | BranchMessage::Save(_)
+            | BranchMessage::Applier(..)
             | BranchMessage::ConfigureTarget(_)
             | BranchMessage::WithdrawTarget(_)
             | BranchMessage::ForgetCollection { .. } => {
@@ -308,7 +309,9 @@ impl BranchState {
                 ..now
             };
             self.close_window_if_due(then);
+            self.applies.is_replaying = true;
             self.take_delivery(then, Accepted { number, delivery });
+            self.applies.is_replaying = false;
             self.recovery.see(&seen);
         }
         self.end_save_replay(now, saves);

@@ -88,6 +88,11 @@ impl Saves {
         self.attached.is_some()
     }
 
+    /// Returns whether a save is waiting for a window or collecting one.
+    pub(super) fn is_collecting(&self) -> bool {
+        self.attached.is_some() || !self.waiting.is_empty()
+    }
+
     pub(super) fn writes(&self) -> Vec<SaveWrite> {
         self.writing.values().cloned().collect()
     }
@@ -293,6 +298,7 @@ impl BranchState {
                 entries: Vec::new(),
             },
             numbers: Numbers::default(),
+            base: None,
             bytes: self.settings.item_charge,
         }));
         self.saves.start_writing(id, accepted, false);

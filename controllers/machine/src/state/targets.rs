@@ -120,6 +120,23 @@ impl Targets {
         all.any(|progress| *progress == CollectionProgress::Decided)
     }
 
+    /// Returns whether the target is written from this collection.
+    pub(super) fn mirrors(&self, key: &TargetKey, collection: &Collection) -> bool {
+        let state = self.states.get(key);
+        state.is_some_and(|state| {
+            !state.config.suspended && state.collections.contains_key(collection)
+        })
+    }
+
+    /// Asks for a snapshot that shows whether a refused object is still refused.
+    pub(super) fn recheck_refusal(&mut self, key: &TargetKey, id: &ResourceId) {
+        if let Some(state) = self.states.get_mut(key)
+            && let Some((_, Some(collection))) = state.refused.get(id)
+        {
+            state.lost.insert(collection.clone());
+        }
+    }
+
     pub(super) fn get_mut(&mut self, key: &TargetKey) -> Option<&mut TargetState> {
         self.states.get_mut(key)
     }
@@ -280,6 +297,7 @@ mod tests {
 
     fn config(encryption: Option<&str>) -> TargetConfig {
         TargetConfig {
+            coordination: None,
             key: TargetKey::new(
                 Namespace::new("team-a").unwrap(),
                 ObjectName::new("apps").unwrap(),

@@ -48,6 +48,7 @@ fn target(name: &str) -> TargetKey {
 
 fn config(name: &str) -> BranchMessage {
     BranchMessage::ConfigureTarget(Box::new(TargetConfig {
+        coordination: None,
         key: target(name),
         folder: FolderPath::new(name).unwrap(),
         window: CommitWindow {
@@ -104,6 +105,7 @@ fn author(name: &str) -> Author {
 
 fn delivery(to: &str, name: &str, version: u64, by: &str) -> BranchMessage {
     let delivery = Delivery {
+        writer: model::Writer::User,
         target: target(to),
         collection: collection(),
         change: Change::Upsert {
@@ -397,6 +399,7 @@ impl World {
             outcome.drafts.push(DraftOutcome {
                 id: draft.id,
                 result: DraftResult::Classified(Box::new(Verdict {
+                    findings: crate::applier::Findings::default(),
                     tally: Tally::default(),
                     write: Some(write.clone()),
                     refused: BTreeMap::new(),
@@ -572,6 +575,7 @@ fn what_a_job_refuses_under_settings_that_changed_meanwhile_is_asked_for_again()
         drafts: vec![DraftOutcome {
             id: draft,
             result: DraftResult::Classified(Box::new(Verdict {
+                findings: crate::applier::Findings::default(),
                 write: None,
                 refused: BTreeMap::from([(id, refusal)]),
                 retained: BTreeSet::new(),
@@ -744,14 +748,14 @@ fn an_idle_branch_is_looked_at_again_after_the_interval() {
 }
 
 #[test]
-fn shutting_down_publishes_what_is_open_and_gives_a_failing_remote_a_few_quick_tries() {
-    for (failures, unpublished) in [(0, 0), (1, 0), (3, 0), (4, 1)] {
+fn shutting_down_publishes_what_is_open_and_retries_an_outage_for_its_whole_budget() {
+    for (failures, unpublished) in [(0, 0), (1, 0), (3, 0), (20, 0), (40, 1)] {
         let mut world = World::settled();
         world.send(delivery("a", "x", 1, "alice"));
         world.feed(Event::ShutDown);
         for _ in 0..failures {
             world.end_cycle(End::Unreachable);
-            world.pass(2_500);
+            world.pass(11_000);
         }
         world.end_cycle(End::Works);
         assert_eq!(

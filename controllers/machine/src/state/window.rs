@@ -57,9 +57,9 @@ impl OpenWindow {
             }
             Some(entry) => {
                 self.content_bytes -= entry.size();
-                let before = entry.change.operation();
-                *entry = delivery;
-                settle_operation(before, &mut entry.change);
+                let before = std::mem::replace(entry, delivery).change;
+                settle_operation(before.operation(), &mut entry.change);
+                accumulate_fields(&before, &mut entry.change);
             }
         }
     }
@@ -96,6 +96,10 @@ impl OpenWindow {
         silence.min(self.opened_at.monotonic.saturating_add(timers.longest))
     }
 
+    pub(super) fn contains(&self, target: &TargetKey, id: &ResourceId) -> bool {
+        self.is_for(target) && self.positions.contains_key(id)
+    }
+
     pub(super) fn last_change_at(&self) -> Millis {
         self.last_change_at
     }
@@ -115,22 +119,45 @@ fn settle_operation(before: Operation, after: &mut Change) {
     }
 }
 
+/// Adds the fields of an earlier change to a later one that is restricted to its own.
+fn accumulate_fields(before: &Change, after: &mut Change) {
+    if let Change::Upsert { object, .. } = after
+        && let Some(later) = object.changed_fields()
+    {
+        let earlier = match before {
+            Change::Upsert { object, .. } => object.changed_fields(),
+            Change::Remove { .. } => None,
+        };
+        *object = Arc::new(object.restricted_to(earlier.map(|earlier| [earlier, later].concat())));
+    }
+}
+
 impl BranchState {
     pub(super) fn take_delivery(&mut self, now: Now, accepted: Accepted) {
         let Accepted { number, delivery } = &accepted;
         if self.recovery.has_seen(delivery) {
             return self.settle_one(*number, Settlement::Unneeded);
         }
+        if let Some(accepted) = self.coordinate_change(now, accepted) {
+            self.write_change(now, accepted);
+        }
+    }
+
+    /// Puts a change into a commit window. Returns `false` if its target takes no changes.
+    pub(super) fn write_change(&mut self, now: Now, accepted: Accepted) -> bool {
+        let Accepted { number, delivery } = &accepted;
         let Some(target) = self.targets.config(&delivery.target) else {
             let numbers = Numbers::one(*number);
-            return self.let_go(&delivery.target, numbers, DropReason::TargetGone);
+            self.let_go(&delivery.target, numbers, DropReason::TargetGone);
+            return false;
         };
         if target.suspended {
             self.supersede_removal(&delivery.target, delivery.object_id());
             self.targets
                 .note_lost(&delivery.target, delivery.collection.clone());
             let numbers = Numbers::one(*number);
-            return self.let_go(&delivery.target, numbers, DropReason::Suspended);
+            self.let_go(&delivery.target, numbers, DropReason::Suspended);
+            return false;
         }
         self.track_removal(&accepted);
         self.add_to_window(now, target, accepted);
@@ -138,6 +165,7 @@ impl BranchState {
         if self.stopping.is_some() {
             self.close_window(now);
         }
+        true
     }
 
     /// Adds a change to the open window, or to a new one if that is another author's or target's.
@@ -195,6 +223,7 @@ impl BranchState {
             closed_at: now,
             kind,
             numbers: window.numbers,
+            base: None,
             bytes,
         }));
     }

@@ -34,6 +34,9 @@ pub struct Draft {
     pub numbers: Numbers,
     /// Bytes charged against the buffer.
     pub bytes: usize,
+    /// Set for a snapshot of a coordinated folder.
+    #[serde(default)]
+    pub base: Option<crate::applier::SnapshotBase>,
 }
 
 /// What a draft holds.
@@ -170,6 +173,12 @@ impl Draft {
 impl BranchState {
     /// Queues a snapshot. It closes the open window, so that earlier changes are planned first.
     pub(super) fn take_snapshot(&mut self, now: Now, snapshot: Snapshot) {
+        if let Some(snapshot) = self.park_snapshot(snapshot) {
+            self.queue_snapshot(now, snapshot);
+        }
+    }
+
+    pub(super) fn queue_snapshot(&mut self, now: Now, snapshot: Snapshot) {
         self.close_window(now);
         self.recovery.forget_seen(&snapshot);
         self.supersede_removals(&snapshot);
@@ -184,6 +193,7 @@ impl BranchState {
             return;
         }
         let bytes = snapshot.size() + self.settings.item_charge * (1 + snapshot.objects.len());
+        let base = self.snapshot_base(&snapshot);
         let kind = DraftKind::Resync(snapshot);
         let id = self.new_id();
         self.drafts.push_back(Arc::new(Draft {
@@ -192,6 +202,7 @@ impl BranchState {
             closed_at: now,
             kind,
             numbers: Numbers::default(),
+            base,
             bytes,
         }));
     }

@@ -170,6 +170,11 @@ impl<'a> AcceptedFolder<'a> {
         is_managed.then_some(&file.documents)
     }
 
+    /// Whether the object has a document or is built.
+    pub fn contains(&self, id: &ResourceId) -> bool {
+        self.find(id).is_some() || !self.made(id).is_empty()
+    }
+
     /// Returns the objects that the folder has, in no particular order.
     pub fn objects(&self) -> impl Iterator<Item = &ResourceId> {
         let alone = self.0.claims.keys().filter_map(|claim| match claim {

@@ -26,6 +26,7 @@ mod encrypted;
 mod equivalent;
 mod erased;
 mod explain;
+mod fields;
 mod intent;
 mod outcome;
 mod place;
@@ -54,14 +55,17 @@ pub use encrypt::{Encryption, EncryptionContext};
 pub use explain::{
     Change, Difference, Explanation, Explanations, Fix, ShownValue, Supplier, SupplierKind,
 };
+pub use fields::RenderedFolder;
 pub use intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
+pub use model::Applier;
 pub use outcome::{
     Counts, Decision, EncryptReason, EncryptedObject, FileContent, FileEdit, FolderFacts,
     FolderVerdict, Listing, ObjectDecision, Outcome, PlacementSource, Retained, RetainedReason,
     Scaled,
 };
-pub use policy::{Applier, Mode, Policy, PruneMode};
+pub use policy::{Mode, Policy, PruneMode};
 pub use versions::in_other_versions;
+pub use wanted::as_stored;
 
 /// Plans a batch of intents on the files of one commit. `folder` is the index of the policy's folder at an earlier
 /// commit, or [`Folder::new`]; it is updated incrementally to this commit. Outside the folder, only SOPS configurations

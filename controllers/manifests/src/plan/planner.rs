@@ -113,7 +113,9 @@ impl<'a, 's> Planner<'a, 's> {
         let is_plain_folder = !self.is_built()?;
         let mut edits = self.edit_files(desired_changes)?;
         edits.extend(self.sops_config()?);
-        if self.policy.bootstrap && self.folder.is_empty() && !edits.is_empty() {
+        // An applier fails on a path that does not exist.
+        let needs_folder = !edits.is_empty() || self.policy.applier.is_some();
+        if self.policy.bootstrap && self.folder.is_empty() && needs_folder {
             edits.extend(bootstrap::files(&self.policy.folder));
             edits.sort_by(|a, b| a.path.cmp(&b.path));
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{ApplierOwner, FolderPath, Namespace};
+use model::{Applier, FolderPath, Namespace};
 use serde::{Deserialize, Serialize};
 
 use crate::folder::TypeCatalog;
@@ -56,69 +56,6 @@ impl Policy {
     }
 }
 
-/// The Flux or Argo CD object that applies a folder.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Applier {
-    /// A Flux `Kustomization`.
-    Flux {
-        /// Its namespace.
-        namespace: String,
-        /// Its name.
-        name: String,
-    },
-    /// An Argo CD `Application`.
-    ArgoCd {
-        /// Its namespace.
-        namespace: String,
-        /// Its name.
-        name: String,
-    },
-}
-
-impl Applier {
-    /// Parses `KIND/NAMESPACE/NAME`.
-    ///
-    /// # Errors
-    /// Returns a message with the expected format.
-    pub fn parse(text: &str) -> Result<Self, &'static str> {
-        let parts: Vec<&str> = text.split('/').collect();
-        match parts[..] {
-            ["Kustomization", namespace, name] if !namespace.is_empty() && !name.is_empty() => {
-                Ok(Self::Flux {
-                    namespace: namespace.to_owned(),
-                    name: name.to_owned(),
-                })
-            }
-            ["Application", namespace, name] if !namespace.is_empty() && !name.is_empty() => {
-                Ok(Self::ArgoCd {
-                    namespace: namespace.to_owned(),
-                    name: name.to_owned(),
-                })
-            }
-            _ => Err("write Kustomization/NAMESPACE/NAME or Application/NAMESPACE/NAME"),
-        }
-    }
-
-    /// Whether an object that carries this owner belongs to the applier. Argo CD writes the name alone, or the
-    /// namespace before it where applications live in several.
-    pub fn owns(&self, owner: &ApplierOwner) -> bool {
-        match (self, owner) {
-            (
-                Self::Flux { namespace, name },
-                ApplierOwner::Flux {
-                    namespace: of,
-                    name: called,
-                },
-            ) => namespace == of && name == called,
-            (Self::ArgoCd { namespace, name }, ApplierOwner::ArgoCd { tracking_id }) => {
-                let instance = tracking_id.split(':').next().unwrap_or_default();
-                instance == name || instance == format!("{namespace}_{name}")
-            }
-            (Self::Flux { .. } | Self::ArgoCd { .. }, _) => false,
-        }
-    }
-}
-
 /// When the document of a deleted object is removed.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
@@ -155,34 +92,4 @@ pub enum Mode {
     Preview,
     /// The edits will be shown, with an explanation of each refusal.
     Explain,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_applier_knows_its_objects() {
-        let flux = Applier::parse("Kustomization/flux-system/apps").unwrap();
-        let argo = Applier::parse("Application/argocd/apps").unwrap();
-        let of_flux = |name: &str| ApplierOwner::Flux {
-            namespace: "flux-system".to_owned(),
-            name: name.to_owned(),
-        };
-        let of_argo = |instance: &str| ApplierOwner::ArgoCd {
-            tracking_id: format!("{instance}:apps/Deployment:team-a/web"),
-        };
-        assert!(flux.owns(&of_flux("apps")) && !flux.owns(&of_flux("other")));
-        assert!(argo.owns(&of_argo("apps")) && argo.owns(&of_argo("argocd_apps")));
-        assert!(!argo.owns(&of_argo("other_apps")) && !argo.owns(&of_flux("apps")));
-        for wrong in [
-            "apps",
-            "Kustomization/apps",
-            "Helm/a/b",
-            "Application//x",
-            "Kustomization/a/b/c",
-        ] {
-            assert!(Applier::parse(wrong).is_err(), "{wrong}");
-        }
-    }
 }

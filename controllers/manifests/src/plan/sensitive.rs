@@ -6,7 +6,7 @@ use model::{DesiredObject, LAST_APPLIED_ANNOTATIONS};
 use serde_json::{Map, Value};
 
 use super::defaults::Defaults;
-use super::wanted::wanted;
+use super::wanted::{wanted, wanted_whole};
 use crate::fidelity::divergences;
 use crate::yaml::{self, FieldPath, Step};
 
@@ -26,7 +26,7 @@ pub(super) fn wanted_open(held: &Value, object: &DesiredObject, defaults: &Defau
 /// Returns the desired value of a document that no available key decrypts: the object's content, with the document's
 /// version, metadata and form. It contains no ciphertext.
 pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Defaults) -> Value {
-    let mut clear = wanted(&clear_part(held).unwrap_or_default(), object, defaults);
+    let mut clear = wanted_whole(&clear_part(held).unwrap_or_default(), object, defaults);
     let mut value = object.value();
     value.retain(|key, _| held.get(key).is_some() || clear.get(key).is_some());
     for key in ["apiVersion", "metadata"] {

@@ -4,10 +4,13 @@
 //! that users may also set is compared if the document has it. Defaults that the document omits are not added. The
 //! document's notation for a value is kept (see `settle`). Replica counts set by an autoscaler are ignored.
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use model::fields::copy_fields;
 use model::sanitize::{
     SERVER_OWNED_METADATA, is_aggregated_role, is_bookkeeping_annotation, is_bookkeeping_label,
 };
-use model::{DesiredObject, FilledField, Filler, RepoPath, WithheldField};
+use model::{DesiredObject, FilledField, Filler, RepoPath, ServedType, WithheldField};
 use serde_json::{Map, Value};
 
 use super::defaults::Defaults;
@@ -27,6 +30,38 @@ const CLUSTER_FINALIZERS: [&str; 4] = [
 
 /// Returns the value that the document should have. Its `apiVersion` is the document's own.
 pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defaults) -> Value {
+    let whole = wanted_whole(document, desired, defaults);
+    let Some(fields) = desired.changed_fields().filter(|_| document.is_object()) else {
+        return whole;
+    };
+    let mut value = as_stored(document, desired.served());
+    copy_fields(&mut value, &whole, fields);
+    value
+}
+
+/// Returns a document with a Secret's `stringData` moved to `data`, where the API server stores it.
+pub fn as_stored(document: &Value, served: &ServedType) -> Value {
+    let mut value = document.clone();
+    let is_secret = served.type_id.group.is_empty() && served.kind == "Secret";
+    let map = value.as_object_mut().filter(|_| is_secret);
+    if let Some(Value::Object(texts)) = map.and_then(|map| map.remove("stringData")) {
+        for (key, text) in texts {
+            let encoded = BASE64_STANDARD.encode(text.as_str().unwrap_or_default());
+            if !value["data"].is_object() {
+                value["data"] = Value::Object(Map::new());
+            }
+            value["data"][key] = Value::String(encoded);
+        }
+    }
+    value
+}
+
+/// Returns the value that makes the document match the whole object, whichever fields changed.
+pub(super) fn wanted_whole(
+    document: &Value,
+    desired: &DesiredObject,
+    defaults: &Defaults,
+) -> Value {
     let mut value = Value::Object(desired.value());
     if let Some(version) = document.get("apiVersion") {
         value["apiVersion"] = version.clone();
@@ -211,7 +246,7 @@ fn leave_filled(document: &Value, value: &mut Value, field: &FilledField) {
     let held = path.iter().try_fold(document, |at, key| at.get(key));
     match (held, &field.by) {
         (None, _) => remove(value, &path),
-        (Some(held), Filler::Autoscaler { .. }) => put(value, &path, held.clone()),
+        (Some(held), Filler::Autoscaler { .. } | Filler::Claim) => put(value, &path, held.clone()),
         (Some(_), Filler::ApiServer) => {}
     }
 }

@@ -47,6 +47,8 @@ const ANNOTATION_KEYS: &[&str] = &[
     "kustomize.toolkit.fluxcd.io/namespace",
     "kustomize.toolkit.fluxcd.io/checksum",
     "reconcile.fluxcd.io/requestedAt",
+    crate::applier::HELD_BY_ANNOTATION,
+    "argocd.argoproj.io/refresh",
     "argocd.argoproj.io/tracking-id",
     "argocd.argoproj.io/installation-id",
     // The status of an autoscaler in `autoscaling/v1`. `metrics` and `behavior` beside them are its spec.

@@ -7,6 +7,7 @@
 mod allocated;
 mod filled;
 mod generated;
+mod held;
 mod intent;
 mod managers;
 mod metadata;
@@ -59,6 +60,9 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
     let mut withheld = Vec::new();
     metadata::clean(&mut value, &mut withheld);
     allocated::take_out(&live.served, metadata, &mut value, &mut withheld);
+    let switch = held::take_out(&live.served, metadata, &mut value);
+    let mut filled = filled::find(&live.served, metadata, &value);
+    filled.extend(switch);
     Ok(DesiredObject {
         served: live.served.clone(),
         id,
@@ -68,13 +72,15 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
             .get("generation")
             .and_then(Value::as_i64)
             .unwrap_or_default(),
-        filled: filled::find(&live.served, metadata, &value),
+        filled,
         content: text_of(&value),
         withheld,
         applier: applier(metadata),
         digest: ObjectDigest::default(),
         content_digest: ObjectDigest::default(),
         size: 0,
+        changed: None,
+        ownership: None,
     }
     .finish())
 }

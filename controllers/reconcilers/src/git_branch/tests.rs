@@ -36,6 +36,7 @@ fn git_branch(more: Value) -> GitBranch {
 
 fn view(publication: Publication) -> BranchView {
     BranchView {
+        appliers: std::collections::BTreeMap::new(),
         key: key(),
         repository: RepositoryUrl::new(REPOSITORY).unwrap().id(),
         branch: BranchName::new("main").unwrap(),

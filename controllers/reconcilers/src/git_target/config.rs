@@ -39,6 +39,7 @@ pub(super) fn read(
     }
     match folder {
         Ok(folder) if problems.is_empty() => Ok(TargetConfig {
+            coordination: None,
             key: key.clone(),
             folder,
             window,

@@ -108,6 +108,7 @@ fn source_view(state: StreamState, generation: u64) -> Arc<SourceView> {
 
 fn branch_view(target: TargetView, publication: Publication) -> Arc<BranchView> {
     Arc::new(BranchView {
+        appliers: std::collections::BTreeMap::new(),
         key: GitBranchKey::from(&place("team-a/live")),
         repository: RepositoryUrl::new("https://git.example.com/r")
             .unwrap()

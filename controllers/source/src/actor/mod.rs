@@ -313,7 +313,10 @@ impl Actor {
     fn start(&mut self, key: StreamKey, served: ServedType, sink: Arc<dyn Sink>) {
         let progress = Progress::new(Arc::clone(&self.streams_changed));
         let wildcard_only = self.state.is_wildcard_only(&key);
+        let target = self.state.targets.get(&key.target);
+        let applier = target.and_then(|target| target.declaration.applier.clone());
         let stream = Stream {
+            applier: applier.clone(),
             wildcard_only,
             served: served.clone(),
             sink: Arc::clone(&sink),
@@ -335,6 +338,7 @@ impl Actor {
             author: self.audit_route.authors(&served),
             served: Arc::new(served),
             wildcard_only,
+            applier,
             sink,
             settings: Arc::clone(&self.settings),
             clock: Arc::clone(&self.clock),

@@ -29,6 +29,7 @@ pub(super) struct StreamKey {
 pub(super) struct Stream {
     pub(super) served: ServedType,
     pub(super) wildcard_only: bool,
+    pub(super) applier: Option<model::Applier>,
     pub(super) sink: Arc<dyn Sink>,
     pub(super) view: watch::Receiver<StreamView>,
     pub(super) resync: Arc<Notify>,
@@ -219,8 +220,10 @@ impl State {
             .filter(|(other, _)| other.target == *key)
         {
             let collection = stream_key.collection.clone();
-            let directed =
-                target.is_some_and(|target| Arc::ptr_eq(&target.declaration.sink, &stream.sink));
+            let directed = target.is_some_and(|target| {
+                Arc::ptr_eq(&target.declaration.sink, &stream.sink)
+                    && target.declaration.applier == stream.applier
+            });
             if stream.stopping {
                 stopping.insert(collection);
             } else if directed && stream.wildcard_only == self.is_wildcard_only(stream_key) {

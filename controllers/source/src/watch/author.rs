@@ -86,7 +86,9 @@ impl Held {
     pub(super) fn push(&mut self, delivery: Delivery, author: BoxFuture<'static, Author>) {
         self.bytes += delivery.size() + BYTES_PER_CHANGE;
         let queue = self.later.entry(delivery.object_id().clone());
-        let lookup = author.map(|author| Delivery { author, ..delivery }).boxed();
+        let lookup = author
+            .map(move |author| Delivery { author, ..delivery })
+            .boxed();
         match queue {
             Entry::Occupied(mut queue) => queue.get_mut().push_back(lookup),
             Entry::Vacant(queue) => {

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use model::fields::Ownership;
 use model::sanitize::{identity, left_out_by_wildcard, sanitize};
-use model::{DesiredObject, LeftOut, LiveObject, ResourceId, ServedType, Uid};
+use model::{Applier, DesiredObject, LeftOut, LiveObject, ResourceId, ServedType, Uid};
 use serde_json::{Map, Value};
 
 use super::memory::Memory;
@@ -35,6 +36,7 @@ pub(super) enum Classified {
 pub(super) fn classify(
     served: &Arc<ServedType>,
     wildcard: Option<&Memory>,
+    applier: Option<&Applier>,
     mut value: Map<String, Value>,
 ) -> Classified {
     let metadata = value.get_mut("metadata").and_then(Value::as_object_mut);
@@ -49,6 +51,13 @@ pub(super) fn classify(
         let applies = wildcard.is_some_and(|memory| memory.get(object.id()).is_none());
         let left_out = applies.then(|| left_out_by_wildcard(&live)).flatten();
         left_out.map_or(Ok(object), Err)
+    });
+    let sanitized = sanitized.and_then(|object| match applier {
+        Some(applier) if object.applier().is_some_and(|owner| !applier.owns(owner)) => {
+            Err(LeftOut::OtherApplier)
+        }
+        Some(applier) => Ok(object.with_ownership(&Ownership::of(&live.value, applier.kind))),
+        None => Ok(object),
     });
     match sanitized {
         Ok(object) if going => Classified::RemovedObject {

@@ -1,6 +1,7 @@
 //! The last delivered state of each object in a collection.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use model::{DesiredObject, ObjectDigest, ResourceId, Uid};
 
@@ -9,12 +10,14 @@ use model::{DesiredObject, ObjectDigest, ResourceId, Uid};
 pub(super) struct Memory(HashMap<ResourceId, Known>);
 
 /// The last accepted state of one object.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(super) enum Known {
     /// Its content, by digest.
     Present {
         uid: Option<Uid>,
         digest: ObjectDigest,
+        /// The whole state, if the folder is shared with an applier.
+        object: Option<Arc<DesiredObject>>,
     },
     /// Its removal, while the object itself still waits for finalizers.
     RemovedObject { uid: Option<Uid> },
@@ -22,10 +25,11 @@ pub(super) enum Known {
 
 impl Known {
     /// Returns the state to record once the object's content is accepted.
-    pub(super) fn present(object: &DesiredObject) -> Self {
+    pub(super) fn present(object: &Arc<DesiredObject>) -> Self {
         Self::Present {
             uid: object.uid().cloned(),
             digest: object.digest(),
+            object: object.has_ownership().then(|| Arc::clone(object)),
         }
     }
 }
@@ -36,10 +40,18 @@ impl Memory {
         self.0.get(id)
     }
 
+    /// Returns the last state of an object, if states are kept.
+    pub(super) fn state(&self, id: &ResourceId) -> Option<&DesiredObject> {
+        match self.0.get(id)? {
+            Known::Present { object, .. } => object.as_deref(),
+            Known::RemovedObject { .. } => None,
+        }
+    }
+
     /// Returns whether exactly this content of this UID was accepted last.
     pub(super) fn has(&self, object: &DesiredObject) -> bool {
         match self.0.get(object.id()) {
-            Some(Known::Present { uid, digest }) => {
+            Some(Known::Present { uid, digest, .. }) => {
                 uid.as_ref() == object.uid() && *digest == object.digest()
             }
             Some(Known::RemovedObject { .. }) | None => false,

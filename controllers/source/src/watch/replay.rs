@@ -163,6 +163,7 @@ fn reason_name(reason: &LeftOut) -> &'static str {
     match reason {
         LeftOut::ClusterGenerated { .. } => "cluster_generated",
         LeftOut::ControllerOwned { .. } => "controller_owned",
+        LeftOut::OtherApplier => "other_applier",
         LeftOut::Terminating => "terminating",
         LeftOut::Malformed { .. } => "malformed",
     }

@@ -43,6 +43,8 @@ pub(crate) struct CollectionWatch<A> {
     pub(crate) served: Arc<ServedType>,
     /// Whether only `resources: ["*"]` selects the collection.
     pub(crate) wildcard_only: bool,
+    /// The applier that shares the folder.
+    pub(crate) applier: Option<model::Applier>,
     pub(crate) api: A,
     pub(crate) sink: Arc<dyn Sink>,
     pub(crate) author: AuthorResolver,
@@ -116,7 +118,9 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// Watches until cancelled or until its branch is gone.
     pub(crate) async fn run(self) -> WatchEnd {
         let mut handing = Delivering {
-            session: Session::new(Arc::clone(&self.served)).wildcard_only(self.wildcard_only),
+            session: Session::new(Arc::clone(&self.served))
+                .wildcard_only(self.wildcard_only)
+                .shared_with(self.applier.clone()),
             on_their_way: FuturesOrdered::new(),
             held: Held::default(),
         };
@@ -358,7 +362,11 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let query = self.author.query(&event, has_selector, (self.clock)().wall);
         match handing.session.on_event(event) {
             Step::Collected { received } => self.progress.replaying(received),
-            Step::Skipped(skip) => self.metrics.event(outcome(skip)),
+            Step::Skipped(skip) => {
+                self.metrics.event(outcome(skip));
+                self.metrics
+                    .ownership_conflicts(u64::from(skip == Skip::OtherApplier));
+            }
             Step::Deliver(change, receipt) => self.deliver(handing, change, query, receipt).await?,
             Step::Snapshot {
                 set,
@@ -389,7 +397,10 @@ impl<A: CollectionApi> CollectionWatch<A> {
             collection: self.collection.clone(),
             change,
             author: Author::Operator,
+            writer: receipt.writer(),
         };
+        // The applier's writes are not committed, so they wait for no audit event.
+        let query = query.filter(|_| delivery.writer != model::Writer::Applier);
         handing.session.handed_over(receipt);
         let Some(author) = self.author.look_up(query, &self.cancel) else {
             return self.send(handing, delivery).await;
@@ -478,6 +489,13 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 "left out cluster-generated objects"
             );
         }
+        if let Some(count) = set.left_out.get("other_applier") {
+            tracing::info!(
+                git_target = %self.target, collection = %self.collection, count,
+                "left out objects that belong to another applier"
+            );
+            self.metrics.ownership_conflicts(*count);
+        }
         let left_out = set.left_out;
         let snapshot = Snapshot {
             target: self.target.clone(),
@@ -532,6 +550,7 @@ fn outcome(skip: Skip) -> EventOutcome {
         Skip::Unchanged => EventOutcome::Unchanged,
         Skip::ClusterGenerated => EventOutcome::ClusterGenerated,
         Skip::ControllerOwned => EventOutcome::ControllerOwned,
+        Skip::OtherApplier => EventOutcome::OtherApplier,
         Skip::Malformed => EventOutcome::NotObject,
         Skip::Bookmark => EventOutcome::Bookmark,
     }

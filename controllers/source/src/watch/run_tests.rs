@@ -232,6 +232,7 @@ impl Bench {
             }),
             served: Arc::new(served),
             wildcard_only: false,
+            applier: None,
             api: api.clone(),
             sink: Arc::clone(&branch) as Arc<dyn Sink>,
             settings: Arc::new(Settings::documented(Sensitivity::default(), Vec::new())),

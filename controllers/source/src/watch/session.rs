@@ -7,7 +7,8 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
-use model::{Change, LeftOut, Operation, ResourceId, ServedType};
+use model::fields::{classify_removal, classify_write};
+use model::{Applier, Change, DesiredObject, LeftOut, Operation, ResourceId, ServedType, Writer};
 use serde_json::{Map, Value};
 
 use super::classify::{Classified, classify};
@@ -62,6 +63,8 @@ pub(crate) enum Skip {
     ClusterGenerated,
     /// A controller derives the object from another one.
     ControllerOwned,
+    /// The object belongs to another applier than the folder's.
+    OtherApplier,
     /// The object cannot be named.
     Malformed,
     /// Only the resourceVersion moved.
@@ -72,11 +75,22 @@ pub(crate) enum Skip {
 #[derive(Debug)]
 pub(crate) struct Receipt(Accepted);
 
+impl Receipt {
+    /// Returns who made the change.
+    pub(crate) fn writer(&self) -> Writer {
+        match self.0 {
+            Accepted::Change { writer, .. } => writer,
+            Accepted::Snapshot { .. } => Writer::User,
+        }
+    }
+}
+
 #[derive(Debug)]
 enum Accepted {
     Change {
         id: ResourceId,
         known: Option<Known>,
+        writer: Writer,
         /// Absent for a removal that lies behind the cursor already.
         resource_version: Option<String>,
     },
@@ -92,6 +106,7 @@ enum Accepted {
 pub(crate) struct Session {
     served: Arc<ServedType>,
     wildcard_only: bool,
+    applier: Option<Applier>,
     phase: Phase,
     memory: Memory,
     /// Removals that were seen among the initial events, to be delivered behind the snapshot.
@@ -118,6 +133,7 @@ impl Session {
         Self {
             served,
             wildcard_only: false,
+            applier: None,
             phase: Phase::Replaying(Replay::default()),
             memory: Memory::default(),
             deferred: VecDeque::new(),
@@ -132,6 +148,11 @@ impl Session {
             wildcard_only,
             ..self
         }
+    }
+
+    /// Sets the applier that shares the folder. Changes then name their writer and their fields.
+    pub(crate) fn shared_with(self, applier: Option<Applier>) -> Self {
+        Self { applier, ..self }
     }
 
     /// Returns how the next stream must be opened.
@@ -171,6 +192,7 @@ impl Session {
                     replay.see(classify(
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
+                        self.applier.as_ref(),
                         value,
                     ));
                     Step::Collected {
@@ -181,6 +203,7 @@ impl Session {
                     replay.see_deleted(classify(
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
+                        self.applier.as_ref(),
                         value,
                     ));
                     Step::Collected {
@@ -219,6 +242,7 @@ impl Session {
         self.receipt_is_out = true;
         let change = self.remove(removal.id.clone(), removal.resource_version);
         let receipt = Receipt(Accepted::Change {
+            writer: self.remover(&removal.id),
             id: removal.id,
             known: removal.known,
             resource_version: None,
@@ -248,6 +272,7 @@ impl Session {
                 id,
                 known,
                 resource_version,
+                ..
             } => {
                 self.memory.set(id, known);
                 if let Some(resource_version) = resource_version {
@@ -291,26 +316,10 @@ impl Session {
         match classify(
             &self.served,
             self.wildcard_only.then_some(&self.memory),
+            self.applier.as_ref(),
             value,
         ) {
-            Classified::Wanted(object) if self.memory.has(&object) => {
-                self.skip(Skip::Unchanged, object.resource_version().to_owned())
-            }
-            Classified::Wanted(object) => {
-                // A server may say "added" of an object that it has named before.
-                let operation = if self.memory.has_incarnation(&object) {
-                    Operation::Update
-                } else {
-                    operation
-                };
-                let receipt = Receipt(Accepted::Change {
-                    id: object.id().clone(),
-                    known: Some(Known::present(&object)),
-                    resource_version: Some(object.resource_version().to_owned()),
-                });
-                let object = Arc::new(object);
-                Step::Deliver(Change::Upsert { object, operation }, receipt)
-            }
+            Classified::Wanted(object) => self.upsert(Arc::new(object), operation),
             Classified::RemovedObject {
                 id,
                 uid,
@@ -329,10 +338,53 @@ impl Session {
         }
     }
 
+    fn upsert(&mut self, object: Arc<DesiredObject>, operation: Operation) -> Step {
+        let (id, resource_version) = (object.id().clone(), object.resource_version().to_owned());
+        let known = Some(Known::present(&object));
+        // A server may send ADDED for an object that it has sent before.
+        let is_update = self.memory.has_incarnation(&object);
+        let is_unchanged = self.memory.has(&object);
+        let (writer, object) = if self.applier.is_some() && !is_unchanged {
+            let (writer, fields) =
+                classify_write(self.memory.state(&id).filter(|_| is_update), &object);
+            (writer, Arc::new(object.restricted_to(fields)))
+        } else {
+            (Writer::User, object)
+        };
+        if is_unchanged || object.changed_fields().is_some_and(<[_]>::is_empty) {
+            // The owners of its fields may have changed.
+            self.memory.set(id, known);
+            return self.skip(Skip::Unchanged, resource_version);
+        }
+        let operation = if is_update {
+            Operation::Update
+        } else {
+            operation
+        };
+        let receipt = Receipt(Accepted::Change {
+            id,
+            known,
+            writer,
+            resource_version: Some(resource_version),
+        });
+        Step::Deliver(Change::Upsert { object, operation }, receipt)
+    }
+
+    fn remover(&self, id: &ResourceId) -> Writer {
+        match self.applier {
+            Some(_) => self
+                .memory
+                .state(id)
+                .map_or(Writer::Unknown, classify_removal),
+            None => Writer::User,
+        }
+    }
+
     fn deleted(&mut self, value: Map<String, Value>) -> Step {
         let (id, uid, resource_version) = match classify(
             &self.served,
             self.wildcard_only.then_some(&self.memory),
+            self.applier.as_ref(),
             value,
         ) {
             Classified::Wanted(object) => (
@@ -366,6 +418,7 @@ impl Session {
     fn removal(&self, id: ResourceId, known: Option<Known>, resource_version: String) -> Step {
         let change = self.remove(id.clone(), resource_version.clone());
         let receipt = Receipt(Accepted::Change {
+            writer: self.remover(&id),
             id,
             known,
             resource_version: Some(resource_version),
@@ -420,6 +473,7 @@ fn reason_to_skip(reason: &LeftOut) -> Skip {
     match reason {
         LeftOut::ClusterGenerated { .. } => Skip::ClusterGenerated,
         LeftOut::ControllerOwned { .. } => Skip::ControllerOwned,
+        LeftOut::OtherApplier => Skip::OtherApplier,
         LeftOut::Terminating => Skip::Unchanged,
         LeftOut::Malformed { .. } => Skip::Malformed,
     }

@@ -40,6 +40,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["model", "manifests", "board", "branch", "source"],
     ),
     ("crds", &[]),
+    ("applier", &["model", "board", "branch", "crds"]),
     (
         "reconcilers",
         &[
@@ -55,6 +56,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "repository",
             "receiver",
             "fleet",
+            "applier",
         ],
     ),
     ("aggregation", &[]),
@@ -105,6 +107,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
 /// Crates that speak with a Kubernetes API server, or describe its objects. For all others that protocol does
 /// not exist.
 const SPEAK_KUBERNETES: &[&str] = &[
+    "applier",
     "source",
     "reconcilers",
     "aggregation",

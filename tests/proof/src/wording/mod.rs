@@ -199,6 +199,7 @@ fn change(rng: &mut Rng, index: usize, author: &Author) -> (Delivery, Resource) 
         labels: kept.unwrap_or_default(),
     };
     let delivery = Delivery {
+        writer: model::Writer::User,
         target: target(),
         collection: Collection {
             type_id: served.type_id.clone(),

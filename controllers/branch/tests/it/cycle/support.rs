@@ -380,6 +380,7 @@ pub(crate) fn namespace() -> Namespace {
 
 pub(crate) fn target(folder: &str) -> Arc<TargetConfig> {
     Arc::new(TargetConfig {
+        coordination: None,
         key: TargetKey::new(namespace(), ObjectName::new(folder).unwrap()),
         folder: FolderPath::new(folder).unwrap(),
         window: CommitWindow {
@@ -446,12 +447,14 @@ pub(crate) fn draft(id: u64, target: &Arc<TargetConfig>, change: Change) -> Arc<
         selector: Selector::everything(),
     };
     let entry = Delivery {
+        writer: model::Writer::User,
         target: target.key.clone(),
         collection,
         change,
         author: Author::Operator,
     };
     Arc::new(Draft {
+        base: None,
         id: WriteId(id),
         target: Arc::clone(target),
         closed_at: Now {
@@ -469,6 +472,7 @@ pub(crate) fn draft(id: u64, target: &Arc<TargetConfig>, change: Change) -> Arc<
 
 pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -> CycleRequest {
     CycleRequest {
+        history: branch::applier::HistoryQueries::default(),
         trusted: false,
         known_tip: None,
         unanswered: Vec::new(),

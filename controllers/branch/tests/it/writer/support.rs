@@ -207,6 +207,7 @@ fn target() -> TargetKey {
 
 fn configured() -> BranchMessage {
     BranchMessage::ConfigureTarget(Box::new(TargetConfig {
+        coordination: None,
         key: target(),
         folder: FolderPath::new("apps").unwrap(),
         window: CommitWindow {
@@ -261,6 +262,7 @@ impl Edit {
             value: object.as_object().unwrap().clone(),
         };
         Delivery {
+            writer: model::Writer::User,
             target: target(),
             collection: Collection {
                 type_id,

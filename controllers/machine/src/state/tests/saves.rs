@@ -181,6 +181,7 @@ fn a_window_that_matches_an_unpushed_commit_is_present_only_once_that_is_pushed(
     let unchanged = DraftOutcome {
         id: request.saves[0].write,
         result: DraftResult::Classified(Box::new(Verdict {
+            findings: crate::applier::Findings::default(),
             write: None,
             refused: BTreeMap::new(),
             retained: BTreeSet::new(),

@@ -249,7 +249,7 @@ impl<'a> Author<'a> {
             None if self.own.is_none() => return Some(files),
             None => {}
             Some(patch) if is_inline => {
-                drop(entry.insert("patch".to_owned(), patch.text.trim_end().into()))
+                drop(entry.insert("patch".to_owned(), patch.text.trim_end().into()));
             }
             Some(patch) => {
                 let file = self.file_for(patch)?;

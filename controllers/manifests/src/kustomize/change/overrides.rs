@@ -72,14 +72,14 @@ pub(super) fn operations(object: &Node, deltas: &[&Delta<'_>]) -> Vec<Value> {
         writer.test(path);
         match &delta.difference {
             Difference::Other(_, value) => {
-                writer.push("replace", pointer(path), Some(Value::clone(value)))
+                writer.push("replace", pointer(path), Some(Value::clone(value)));
             }
             Difference::Added(value) => {
-                writer.push("add", pointer(path), Some(Value::clone(value)))
+                writer.push("add", pointer(path), Some(Value::clone(value)));
             }
             Difference::Removed(_) => writer.push("remove", pointer(path), None),
             Difference::Items(list, items) => {
-                writer.items(path, list.items().map_or(0, <[Node]>::len), items)
+                writer.items(path, list.items().map_or(0, <[Node]>::len), items);
             }
         }
     }

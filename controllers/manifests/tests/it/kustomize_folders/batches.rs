@@ -231,7 +231,8 @@ fn an_object_of_another_applier_is_left_out_of_a_build() {
     let live = config("a", "z").replace("  name:", &format!("{flux}  name:"));
     bed.policy.applier = None;
     assert_eq!(bed.mirror(&live).len(), 2);
-    bed.policy.applier = Some(manifests::plan::Applier::Flux {
+    bed.policy.applier = Some(manifests::plan::Applier {
+        kind: model::ApplierKind::Flux,
         namespace: "flux-system".into(),
         name: "apps".into(),
     });

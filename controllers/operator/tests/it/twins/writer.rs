@@ -198,6 +198,7 @@ impl Writer {
 
 async fn tell(branch: &branch::BranchHandle, target: TargetKey, twin: &Twin, intent: &Intent) {
     let deliver = |id: &ResourceId, change| Delivery {
+        writer: model::Writer::User,
         target: target.clone(),
         collection: Collection {
             type_id: id.type_id.clone(),
@@ -244,6 +245,7 @@ async fn tell(branch: &branch::BranchHandle, target: TargetKey, twin: &Twin, int
 
 fn config(at: usize, policy: &Policy) -> TargetConfig {
     TargetConfig {
+        coordination: None,
         key: target(at),
         folder: FolderPath::new(&format!("{}/{FOLDER}", home(at))).unwrap(),
         window: CommitWindow {

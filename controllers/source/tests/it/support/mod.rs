@@ -243,6 +243,7 @@ impl RunningSource {
         rules: Vec<RuleDeclaration>,
     ) {
         let declaration = TargetDeclaration {
+            applier: None,
             target: target(name),
             generation,
             sink: Arc::clone(sink) as Arc<dyn source::Sink>,

@@ -1,0 +1,1 @@
+//! Holds a Flux Kustomization or an Argo CD Application and asks it to apply.

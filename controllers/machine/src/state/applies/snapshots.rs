@@ -1,0 +1,224 @@
+//! The base commit that snapshots are compared with, leftovers, and what planned writes mean for the applier.
+
+use board::FollowedCommit;
+use model::{ClaimKey, Collection, CommitId, Millis, Now, Scope, Snapshot};
+
+use super::{Applier, Control, NextBase, Reasons};
+use crate::applier::{HistoryAnswers, RangeQuery, SnapshotBase};
+use crate::cycle::Verdict;
+use crate::state::{BranchState, Draft, DraftKind, Targets};
+
+/// How long the base waits for the snapshots that find leftovers.
+const LEFTOVER_WAIT: Millis = 120_000;
+
+impl BranchState {
+    /// Returns how a snapshot is compared with Git, if its folder is coordinated.
+    pub(in crate::state) fn snapshot_base(&mut self, snapshot: &Snapshot) -> Option<SnapshotBase> {
+        let applier = self.applies.of_target(&snapshot.target)?;
+        let key = (snapshot.target.clone(), snapshot.collection.clone());
+        let version = snapshot.resource_version.parse::<u128>().ok();
+        // A snapshot from before the end of an apply does not show what that applied.
+        let predated = applier.windows.iter().find(|window| {
+            window
+                .fences
+                .get(&key)
+                .zip(version)
+                .is_some_and(|(fence, version)| version < *fence)
+        });
+        let is_awaited = applier
+            .next_base
+            .as_ref()
+            .is_some_and(|next| next.unlisted.contains(&key));
+        let mut base = SnapshotBase {
+            commit: predated
+                .and_then(|window| window.base.clone())
+                .or_else(|| applier.base.clone()),
+            finds_leftovers: is_awaited && predated.is_none(),
+            leftovers: applier.leftovers.iter().cloned().collect(),
+            ..SnapshotBase::default()
+        };
+        if predated.is_some() {
+            applier.owed.insert(key);
+        }
+        let edits = applier.edits.iter();
+        for ((_, id), edits) in
+            edits.filter(|((of, id), _)| *of == snapshot.target && snapshot.collection.holds(id))
+        {
+            for edit in edits {
+                let list = if edit.is_overwritten {
+                    &mut base.overwritten
+                } else {
+                    &mut base.edited
+                };
+                list.push((id.clone(), edit.field.clone()));
+            }
+        }
+        Some(base)
+    }
+
+    /// Takes what planning a draft found out. Called before its refusals are recorded.
+    pub(in crate::state) fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict) {
+        let target = draft.target_key();
+        let config = self.targets.config(target);
+        let reapplies = config.is_some_and(|config| {
+            config
+                .coordination
+                .as_ref()
+                .is_some_and(|it| it.reapply_on_refusal)
+        });
+        let Some(applier) = self.applies.of_target(target) else {
+            return;
+        };
+        let is_snapshot = matches!(draft.kind, DraftKind::Resync(_));
+        for id in verdict.refused.keys() {
+            // Reverting a refused edit loses nothing that Git has.
+            if let Some(edits) = applier.edits.get_mut(&(target.clone(), id.clone())) {
+                edits.retain(|edit| is_snapshot || edit.write != draft.id);
+            }
+        }
+        for id in verdict.findings.reappliable.iter().filter(|_| reapplies) {
+            // A snapshot sees the same refused edit again.
+            if applier.reapplied.insert((target.clone(), id.clone())) || !is_snapshot {
+                applier.due.add(Reasons::REFUSAL);
+            }
+        }
+        let mut after_push = Reasons::NONE;
+        if !verdict.tally.placements.is_empty() {
+            after_push.add(Reasons::ADOPT);
+        }
+        if let DraftKind::Resync(snapshot) = &draft.kind {
+            // An apply may have reverted what the snapshot found before it was written.
+            after_push.add(Reasons::CONVERGE);
+            let collection = &snapshot.collection;
+            let key = (target.clone(), collection.clone());
+            applier.reapplied.retain(|(of, id)| {
+                of != target || !collection.holds(id) || verdict.refused.contains_key(id)
+            });
+            applier
+                .leftovers
+                .retain(|left| !names_object_of(&left.object, collection));
+            applier
+                .leftovers
+                .extend(verdict.findings.leftovers.iter().cloned());
+            if verdict.findings.was_stale && applier.is_git_ahead() {
+                applier.owed.insert(key.clone());
+            }
+            if let Some(next) = applier
+                .next_base
+                .as_mut()
+                .filter(|next| next.unlisted.contains(&key))
+            {
+                if draft.base.as_ref().is_some_and(|base| base.finds_leftovers) {
+                    next.unlisted.remove(&key);
+                } else {
+                    self.targets.note_lost(target, collection.clone());
+                }
+            }
+        }
+        if verdict.write.is_some() && after_push != Reasons::NONE {
+            applier.after_push.insert(draft.id, after_push);
+        }
+    }
+
+    /// Moves the base on where the cluster has caught up, and asks for the snapshots that waited for that.
+    pub(super) fn advance_base(&mut self, now: Now, claim: &ClaimKey) {
+        let tip = self.tip().cloned();
+        let Some(applier) = self.applies.appliers.get_mut(claim) else {
+            return;
+        };
+        let is_known = |next: &mut NextBase| {
+            next.unlisted
+                .retain(|(target, collection)| self.targets.mirrors(target, collection));
+            next.queries.is_empty()
+                && (next.unlisted.is_empty() || next.give_up_at <= now.monotonic)
+        };
+        if let Some(next) = applier.next_base.take_if(is_known) {
+            applier.base = Some(next.commit);
+        }
+        let is_held = matches!(applier.control, Control::Held { .. });
+        if is_held
+            && !applier.is_git_ahead()
+            && applier.next_base.is_none()
+            && applier.parked.is_empty()
+        {
+            applier.base = tip;
+            for (target, collection) in std::mem::take(&mut applier.owed) {
+                if self.targets.mirrors(&target, &collection) {
+                    self.targets.note_lost(&target, collection);
+                }
+            }
+        }
+    }
+}
+
+impl Applier {
+    /// Makes an applied commit the base, after what it removed from Git has been looked for in the cluster.
+    pub(super) fn move_base(&mut self, now: Now, applied: &CommitId, targets: &Targets) {
+        let Some(from) = self.base.clone().filter(|base| base != applied) else {
+            self.base = Some(applied.clone());
+            self.next_base = None;
+            return;
+        };
+        let configs = self.targets.iter().filter_map(|key| targets.config(key));
+        let queries = configs.map(|target| RangeQuery {
+            target,
+            from: from.clone(),
+            to: applied.clone(),
+        });
+        let before = self.next_base.take();
+        self.next_base = Some(NextBase {
+            commit: applied.clone(),
+            queries: queries.collect(),
+            give_up_at: before
+                .as_ref()
+                .map_or(now.monotonic + LEFTOVER_WAIT, |before| before.give_up_at),
+            unlisted: before.map(|before| before.unlisted).unwrap_or_default(),
+        });
+    }
+
+    pub(super) fn take_answers(&mut self, answers: &HistoryAnswers, targets: &mut Targets) {
+        for parked in &mut self.parked {
+            let answer = parked
+                .accepted()
+                .and_then(|accepted| answers.removals.get(&accepted.number));
+            parked.is_explained = parked.is_explained.or(answer.copied());
+        }
+        for (commit, is_kept) in &answers.followed {
+            if let Some(followed) = self.followed.get_mut(commit) {
+                followed.is_doubted = false;
+                if !is_kept {
+                    followed.state = FollowedCommit::Dropped;
+                }
+            }
+        }
+        let Some(next) = &mut self.next_base else {
+            return;
+        };
+        for (query, reduced) in &answers.ranges {
+            let Some(at) = next.queries.iter().position(|asked| asked == query) else {
+                continue;
+            };
+            next.queries.remove(at);
+            let key = &query.target.key;
+            let collections = targets
+                .get(key)
+                .into_iter()
+                .flat_map(|target| target.collections.keys());
+            let affected =
+                collections.filter(|collection| reduced.iter().any(|id| collection.holds(id)));
+            for collection in affected.cloned().collect::<Vec<_>>() {
+                targets.note_lost(key, collection.clone());
+                next.unlisted.insert((key.clone(), collection));
+            }
+        }
+    }
+}
+
+/// Returns whether an object in its display form is of the collection's type and scope.
+fn names_object_of(object: &str, collection: &Collection) -> bool {
+    let type_id = &collection.type_id;
+    object.starts_with(&match &collection.scope {
+        Scope::Namespace(namespace) => format!("{type_id} {namespace}/"),
+        Scope::Cluster | Scope::AllNamespaces => format!("{type_id} "),
+    })
+}

@@ -1,0 +1,169 @@
+//! Appliers (Flux Kustomizations and Argo CD Applications) and the claims that hold them.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::name::{Namespace, ObjectName};
+use crate::object::ApplierOwner;
+
+/// The field manager of every patch that the operator sends to an applier.
+pub const FIELD_MANAGER: &str = "gitops-reverser";
+/// The annotation on a held applier. It names the claim and says how to resume by hand.
+pub const HELD_BY_ANNOTATION: &str = "configbutler.ai/held-by";
+
+/// The tool that applies a folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum ApplierKind {
+    /// A Flux Kustomization, held by a FluxClaim.
+    Flux,
+    /// An Argo CD Application, held by an ArgoCDClaim.
+    ArgoCd,
+}
+
+impl ApplierKind {
+    /// Returns the kind of the claim.
+    pub fn claim_kind(self) -> &'static str {
+        match self {
+            Self::Flux => "FluxClaim",
+            Self::ArgoCd => "ArgoCDClaim",
+        }
+    }
+
+    /// Returns the kind of the applier.
+    pub fn applier_kind(self) -> &'static str {
+        match self {
+            Self::Flux => "Kustomization",
+            Self::ArgoCd => "Application",
+        }
+    }
+
+    /// Returns whether the tool applies objects under this field manager name.
+    pub fn applies_as(self, manager: &str) -> bool {
+        match self {
+            Self::Flux => manager == "kustomize-controller",
+            Self::ArgoCd => {
+                ["argocd-controller", "argocd-application-controller"].contains(&manager)
+            }
+        }
+    }
+}
+
+/// Identifies a FluxClaim or an ArgoCDClaim.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ClaimKey {
+    pub kind: ApplierKind,
+    pub namespace: Namespace,
+    pub name: ObjectName,
+}
+
+impl fmt::Display for ClaimKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = self.kind.claim_kind();
+        write!(f, "{kind} {}/{}", self.namespace, self.name)
+    }
+}
+
+/// The Kustomization or Application that applies a folder.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Applier {
+    pub kind: ApplierKind,
+    pub namespace: String,
+    pub name: String,
+}
+
+impl Applier {
+    /// Parses `KIND/NAMESPACE/NAME`.
+    ///
+    /// # Errors
+    /// Returns a message with the expected format.
+    pub fn parse(text: &str) -> Result<Self, &'static str> {
+        let expected = "write Kustomization/NAMESPACE/NAME or Application/NAMESPACE/NAME";
+        let [kind, namespace, name] = text.split('/').collect::<Vec<_>>()[..] else {
+            return Err(expected);
+        };
+        let mut kinds = [ApplierKind::Flux, ApplierKind::ArgoCd].into_iter();
+        match kinds.find(|known| known.applier_kind() == kind) {
+            Some(kind) if !namespace.is_empty() && !name.is_empty() => Ok(Self {
+                kind,
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
+            }),
+            _ => Err(expected),
+        }
+    }
+
+    /// Returns whether an object with this owner mark belongs to the applier. Argo CD writes the name alone, or the
+    /// namespace before it where Applications live in several namespaces.
+    pub fn owns(&self, owner: &ApplierOwner) -> bool {
+        match (self.kind, owner) {
+            (ApplierKind::Flux, ApplierOwner::Flux { namespace, name }) => {
+                self.namespace == *namespace && self.name == *name
+            }
+            (ApplierKind::ArgoCd, ApplierOwner::ArgoCd { tracking_id }) => {
+                let instance = tracking_id.split(':').next().unwrap_or_default();
+                instance == self.name || instance == format!("{}_{}", self.namespace, self.name)
+            }
+            (ApplierKind::Flux | ApplierKind::ArgoCd, _) => false,
+        }
+    }
+}
+
+impl fmt::Display for Applier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = self.kind.applier_kind();
+        write!(f, "{kind} {}/{}", self.namespace, self.name)
+    }
+}
+
+/// Who made a change in a coordinated folder, as far as managed fields show.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Writer {
+    /// Anybody but the applier. In a folder without a claim, everybody.
+    #[default]
+    User,
+    Applier,
+    /// The change only removes what the applier had applied. Removals record no field manager.
+    Unknown,
+    /// Like `Unknown`, for the deletion of an object whose annotations let the applier delete and recreate it.
+    UnknownReplaceable,
+    /// Like `Unknown`, for the deletion of an Argo CD hook.
+    UnknownHook,
+}
+
+impl Writer {
+    /// Returns whether this is [`Writer::User`].
+    pub fn is_user(&self) -> bool {
+        *self == Self::User
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_applier_knows_its_objects() {
+        let flux = Applier::parse("Kustomization/flux-system/apps").unwrap();
+        let argo = Applier::parse("Application/argocd/apps").unwrap();
+        let of_flux = |name: &str| ApplierOwner::Flux {
+            namespace: "flux-system".to_owned(),
+            name: name.to_owned(),
+        };
+        let of_argo = |instance: &str| ApplierOwner::ArgoCd {
+            tracking_id: format!("{instance}:apps/Deployment:team-a/web"),
+        };
+        assert!(flux.owns(&of_flux("apps")) && !flux.owns(&of_flux("other")));
+        assert!(argo.owns(&of_argo("apps")) && argo.owns(&of_argo("argocd_apps")));
+        assert!(!argo.owns(&of_argo("other_apps")) && !argo.owns(&of_flux("apps")));
+        for wrong in [
+            "apps",
+            "Kustomization/apps",
+            "Helm/a/b",
+            "Application//x",
+            "Kustomization/a/b/c",
+        ] {
+            assert!(Applier::parse(wrong).is_err(), "{wrong}");
+        }
+    }
+}

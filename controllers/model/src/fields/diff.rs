@@ -1,0 +1,138 @@
+//! The fields in which two states of an object differ.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::ownership::{Ownership, child};
+use super::{FieldPath, ItemKey, Step};
+
+/// The result of [`diff`].
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Difference {
+    /// Fields that were added, changed or removed. An added or removed list item is one field.
+    pub fields: Vec<FieldPath>,
+    /// Keyed lists whose common items changed their order.
+    pub reordered: Vec<FieldPath>,
+}
+
+impl Difference {
+    /// Returns both kinds of paths.
+    pub fn all(self) -> Vec<FieldPath> {
+        [self.fields, self.reordered].concat()
+    }
+}
+
+/// Compares two states. The managed fields of `owners` say which lists have keys.
+pub fn diff(old: &Value, new: &Value, owners: &[&Ownership]) -> Difference {
+    let sets: Vec<&Value> = owners
+        .iter()
+        .flat_map(|owners| owners.field_sets())
+        .collect();
+    let mut walk = Walk::default();
+    walk.compare(Some(old), Some(new), &sets);
+    walk.found
+}
+
+#[derive(Default)]
+struct Walk {
+    path: Vec<Step>,
+    found: Difference,
+}
+
+impl Walk {
+    fn compare(&mut self, old: Option<&Value>, new: Option<&Value>, sets: &[&Value]) {
+        if old == new {
+            return;
+        }
+        let before = self.found.fields.len() + self.found.reordered.len();
+        let mut present = old.iter().chain(&new);
+        if present.clone().all(|value| value.is_object()) {
+            self.compare_maps(old, new, sets);
+        } else if present.all(|value| value.is_array()) {
+            self.compare_lists(old, new, sets);
+        }
+        // A scalar, a list without keys, or an empty map or list that came or went.
+        if self.found.fields.len() + self.found.reordered.len() == before {
+            self.found.fields.push(FieldPath(self.path.clone()));
+        }
+    }
+
+    fn compare_maps(&mut self, old: Option<&Value>, new: Option<&Value>, sets: &[&Value]) {
+        let maps = old.iter().chain(&new).filter_map(|value| value.as_object());
+        let keys: BTreeSet<&String> = maps.flat_map(|map| map.keys()).collect();
+        for key in keys {
+            let [old, new] = [old, new].map(|value| value.and_then(|value| value.get(key)));
+            self.descend(Step::Key(key.clone()), old, new, sets);
+        }
+    }
+
+    fn compare_lists(&mut self, old: Option<&Value>, new: Option<&Value>, sets: &[&Value]) {
+        let names = key_names(sets);
+        let [old, new] = [old, new].map(|list| {
+            list.and_then(Value::as_array)
+                .map_or(&[][..], Vec::as_slice)
+        });
+        let (Some(old_keys), Some(new_keys)) = (keys_of(old, &names), keys_of(new, &names)) else {
+            return;
+        };
+        let mut kept = Vec::new();
+        for (key, item) in new_keys.into_iter().zip(new) {
+            match key.position(old) {
+                Some(at) => {
+                    kept.push(at);
+                    self.descend(Step::Item(key), old.get(at), Some(item), sets);
+                }
+                None => self.item(key),
+            }
+        }
+        for (at, key) in old_keys.into_iter().enumerate() {
+            if !kept.contains(&at) {
+                self.item(key);
+            }
+        }
+        if !kept.is_sorted() {
+            self.found.reordered.push(FieldPath(self.path.clone()));
+        }
+    }
+
+    fn item(&mut self, key: ItemKey) {
+        let mut path = self.path.clone();
+        path.push(Step::Item(key));
+        self.found.fields.push(FieldPath(path));
+    }
+
+    fn descend(&mut self, step: Step, old: Option<&Value>, new: Option<&Value>, sets: &[&Value]) {
+        if old == new {
+            return;
+        }
+        let below: Vec<&Value> = sets.iter().filter_map(|set| child(set, &step)).collect();
+        self.path.push(step);
+        self.compare(old, new, &below);
+        self.path.pop();
+    }
+}
+
+/// Returns the key fields of a list, from any item that a manager owns.
+fn key_names(sets: &[&Value]) -> Vec<String> {
+    let mut members = sets
+        .iter()
+        .filter_map(|set| set.as_object())
+        .flat_map(|set| set.keys());
+    let key =
+        members.find_map(|member| serde_json::from_str::<Value>(member.strip_prefix("k:")?).ok());
+    let key = key.as_ref().and_then(Value::as_object);
+    key.into_iter()
+        .flat_map(|key| key.keys().cloned())
+        .collect()
+}
+
+/// Returns the key of each item, or `None` unless the keys tell the items apart.
+fn keys_of(items: &[Value], names: &[String]) -> Option<Vec<ItemKey>> {
+    let keys: Vec<ItemKey> = items
+        .iter()
+        .map(|item| ItemKey::of(item, names))
+        .collect::<Option<_>>()?;
+    let distinct = keys.iter().collect::<BTreeSet<_>>().len();
+    (distinct == keys.len()).then_some(keys)
+}

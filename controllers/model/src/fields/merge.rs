@@ -1,0 +1,99 @@
+//! Copies single fields from one state of an object to another.
+
+use serde_json::{Map, Value};
+
+use super::{FieldPath, Step, get};
+
+/// Maps whose entries do not depend on each other.
+const INDEPENDENT_ENTRIES: [&str; 4] = ["labels", "annotations", "data", "binaryData"];
+
+/// Gives each of the fields in `target` the value that it has in `source`, or removes it if it has none there.
+///
+/// Where `target` lacks a parent of the field, the whole parent is copied, because one field of a container or a probe
+/// is not valid alone.
+pub fn copy_fields(target: &mut Value, source: &Value, fields: &[FieldPath]) {
+    for field in fields {
+        match field.0.split_first() {
+            Some((step, rest)) => copy(target, Some(source), step, rest),
+            None => target.clone_from(source),
+        }
+    }
+}
+
+fn copy(parent: &mut Value, source_parent: Option<&Value>, step: &Step, rest: &[Step]) {
+    let source = source_parent.and_then(|source| step.get(source));
+    let Some((next, below)) = rest.split_first() else {
+        return match source {
+            Some(value) => set(parent, step, value.clone(), source_parent),
+            None => remove(parent, step),
+        };
+    };
+    let can_descend = step.get(parent).is_some_and(|value| match next {
+        Step::Key(_) => value.is_object(),
+        Step::Item(_) => value.is_array(),
+    });
+    if !can_descend {
+        let Some(source) = source.filter(|source| get(source, rest).is_some()) else {
+            return;
+        };
+        let start = match (step, next) {
+            (_, Step::Item(_)) => Value::Array(Vec::new()),
+            (Step::Key(key), _) if INDEPENDENT_ENTRIES.contains(&key.as_str()) => {
+                Value::Object(Map::new())
+            }
+            _ => source.clone(),
+        };
+        set(parent, step, start, source_parent);
+    }
+    let Some(value) = get_mut(parent, step) else {
+        return;
+    };
+    let was_empty = is_empty(value);
+    copy(value, source, next, below);
+    if source.is_none() && !was_empty && is_empty(value) {
+        remove(parent, step);
+    }
+}
+
+fn is_empty(value: &Value) -> bool {
+    value.as_object().is_some_and(Map::is_empty) || value.as_array().is_some_and(Vec::is_empty)
+}
+
+fn get_mut<'a>(parent: &'a mut Value, step: &Step) -> Option<&'a mut Value> {
+    match step {
+        Step::Key(key) => parent.get_mut(key),
+        Step::Item(key) => parent
+            .as_array_mut()?
+            .iter_mut()
+            .find(|item| key.matches(item)),
+    }
+}
+
+fn set(parent: &mut Value, step: &Step, value: Value, source_parent: Option<&Value>) {
+    match (parent, step) {
+        (Value::Object(map), Step::Key(key)) => drop(map.insert(key.clone(), value)),
+        (Value::Array(items), Step::Item(key)) => {
+            if let Some(at) = key.position(items) {
+                items[at] = value;
+                return;
+            }
+            // A new item goes before the first one that follows it in the source.
+            let source = source_parent
+                .and_then(Value::as_array)
+                .map_or(&[][..], Vec::as_slice);
+            let names: Vec<String> = key.0.iter().map(|(name, _)| name.clone()).collect();
+            let mut following = source.iter().skip_while(|item| !key.matches(item)).skip(1);
+            let at = following.find_map(|item| super::ItemKey::of(item, &names)?.position(items));
+            items.insert(at.unwrap_or(items.len()), value);
+        }
+        _ => {}
+    }
+}
+
+fn remove(parent: &mut Value, step: &Step) {
+    match (parent, step) {
+        (Value::Object(map), Step::Key(key)) => drop(map.remove(key)),
+        (Value::Array(items), Step::Item(key)) => items.retain(|item| !key.matches(item)),
+        _ => {}
+    }
+}

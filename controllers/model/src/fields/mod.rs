@@ -1,0 +1,139 @@
+//! Fields of an object: paths, differences between two states, and who owns them.
+//!
+//! A path addresses list items by the keys that managed fields give them. A list without such keys is one value.
+
+mod diff;
+mod merge;
+mod ownership;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+pub use diff::{Difference, diff};
+pub use merge::copy_fields;
+pub use ownership::Ownership;
+pub use writer::{classify_removal, classify_write};
+
+/// The path of a field from the root of its object. The empty path is the whole object.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct FieldPath(Vec<Step>);
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Step {
+    Key(String),
+    Item(ItemKey),
+}
+
+/// The key fields of a list item, each with its value as JSON text. A document may omit one that has a default.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct ItemKey(Vec<(String, Option<String>)>);
+
+impl ItemKey {
+    /// Returns `None` for an item that has none of the key fields.
+    fn of(item: &Value, names: &[String]) -> Option<Self> {
+        let has_key = names.iter().any(|name| item.get(name).is_some());
+        let fields = names
+            .iter()
+            .map(|name| (name.clone(), key_text(item, name)));
+        has_key.then(|| Self(fields.collect()))
+    }
+
+    fn matches(&self, item: &Value) -> bool {
+        let mut compared = self
+            .0
+            .iter()
+            .filter_map(|(name, value)| Some(*value.as_ref()? == key_text(item, name)?));
+        compared
+            .next()
+            .is_some_and(|same| same && compared.all(|same| same))
+    }
+
+    fn position(&self, items: &[Value]) -> Option<usize> {
+        items.iter().position(|item| self.matches(item))
+    }
+}
+
+/// Returns a key field of an item. The protocol of a port is the only built-in key field with a default.
+fn key_text(item: &Value, name: &str) -> Option<String> {
+    let default = || (name == "protocol").then(|| "\"TCP\"".to_owned());
+    item.get(name).map(Value::to_string).or_else(default)
+}
+
+impl Step {
+    fn get<'a>(&self, value: &'a Value) -> Option<&'a Value> {
+        match self {
+            Self::Key(key) => value.get(key),
+            Self::Item(key) => value.as_array()?.iter().find(|item| key.matches(item)),
+        }
+    }
+}
+
+fn get<'a>(value: &'a Value, steps: &[Step]) -> Option<&'a Value> {
+    steps.iter().try_fold(value, |value, step| step.get(value))
+}
+
+impl FieldPath {
+    /// Creates the path of a field that is below maps only.
+    pub fn of_keys(keys: &[&str]) -> Self {
+        Self(
+            keys.iter()
+                .map(|key| Step::Key((*key).to_owned()))
+                .collect(),
+        )
+    }
+
+    /// Returns the field's value.
+    pub fn get<'a>(&self, object: &'a Value) -> Option<&'a Value> {
+        get(object, &self.0)
+    }
+
+    /// Returns whether one of the two paths contains the other.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.0.iter().zip(&other.0).all(|(a, b)| a == b)
+    }
+
+    /// Like [`overlaps`](Self::overlaps), for a path in its display form.
+    pub fn overlaps_text(&self, other: &str) -> bool {
+        let own = self.to_string();
+        let contains = |outer: &str, inner: &str| {
+            let rest = inner.strip_prefix(outer);
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+        };
+        contains(&own, other) || contains(other, &own)
+    }
+
+    /// Cuts the path before its first list item, so that it contains no value of the object.
+    #[must_use]
+    pub fn without_items(mut self) -> Self {
+        let keys = self
+            .0
+            .iter()
+            .take_while(|step| matches!(step, Step::Key(_)));
+        self.0.truncate(keys.count());
+        self
+    }
+}
+
+impl fmt::Display for FieldPath {
+    /// Prints `.spec.containers[name="web"].image`, with a key that contains a dot as `["a.b"]`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for step in &self.0 {
+            match step {
+                Step::Key(key) if key.contains(['.', '[']) => write!(f, "[{key:?}]")?,
+                Step::Key(key) => write!(f, ".{key}")?,
+                Step::Item(key) => {
+                    let fields = key.0.iter();
+                    let fields = fields
+                        .filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?)));
+                    write!(f, "[{}]", fields.collect::<Vec<_>>().join(","))?;
+                }
+            }
+        }
+        Ok(())
+    }
+}

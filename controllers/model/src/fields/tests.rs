@@ -1,0 +1,152 @@
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::sanitize::sanitize;
+use crate::{ApplierKind, DesiredObject, LiveObject, ServedType, TypeId, Writer};
+
+const FLUX: &str = "kustomize-controller";
+
+/// Returns an object with this spec, whose managers are `(name, second, fields of the spec)`.
+fn object(spec: Value, managers: &[(&str, u8, Value)]) -> DesiredObject {
+    let managers = managers.iter().map(|(name, second, fields)| {
+        json!({"manager": name, "time": format!("2026-01-01T00:00:0{second}Z"), "fieldsV1": {"f:spec": fields}})
+    });
+    let metadata =
+        json!({"name": "a", "namespace": "n", "managedFields": managers.collect::<Vec<_>>()});
+    let served = Arc::new(ServedType {
+        type_id: TypeId::new("example.com", "widgets"),
+        version: "v1".to_owned(),
+        kind: "Widget".to_owned(),
+        namespaced: true,
+        sensitive: false,
+    });
+    let value = json!({"metadata": metadata, "spec": spec})
+        .as_object()
+        .unwrap()
+        .clone();
+    let ownership = Ownership::of(&value, ApplierKind::Flux);
+    sanitize(&LiveObject { served, value })
+        .unwrap()
+        .with_ownership(&ownership)
+}
+
+fn classified(before: &DesiredObject, after: &DesiredObject) -> (Writer, String) {
+    let (writer, fields) = classify_write(Some(before), after);
+    let fields: Vec<String> = fields.unwrap().iter().map(ToString::to_string).collect();
+    (writer, fields.join(" "))
+}
+
+#[test]
+fn the_owner_of_a_changed_value_is_its_writer() {
+    let both = json!({"f:a": {}, "f:b": {}});
+    let before = object(json!({"a": 1, "b": 1}), &[(FLUX, 1, both.clone())]);
+    let edited = object(
+        json!({"a": 2, "b": 1}),
+        &[
+            (FLUX, 1, json!({"f:b": {}})),
+            ("kubectl", 1, json!({"f:a": {}})),
+        ],
+    );
+    assert_eq!(
+        classified(&before, &edited),
+        (Writer::User, ".spec.a".to_owned())
+    );
+    // All within one second.
+    assert_eq!(
+        classified(&edited, &before),
+        (Writer::Applier, ".spec.a".to_owned())
+    );
+    let removed_at = |second| object(json!({"b": 1}), &[(FLUX, second, json!({"f:b": {}}))]);
+    assert_eq!(classified(&before, &removed_at(1)).0, Writer::Unknown);
+    assert_eq!(classified(&before, &removed_at(2)).0, Writer::Applier);
+    assert_eq!(classified(&edited, &removed_at(1)).0, Writer::User);
+    assert_eq!(classify_write(None, &before), (Writer::Applier, None));
+    assert_eq!(classify_write(None, &edited), (Writer::User, None));
+    assert_eq!(classify_removal(&before), Writer::Unknown);
+    assert_eq!(
+        classify_removal(&object(json!({}), &[("kubectl", 1, both)])),
+        Writer::User
+    );
+}
+
+#[test]
+fn a_value_added_to_an_applied_empty_map_is_the_users() {
+    let applied = (FLUX, 1, json!({"f:resources": {}}));
+    let before = object(json!({"resources": {}}), std::slice::from_ref(&applied));
+    let user = ("kubectl", 1, json!({"f:resources": {"f:cpu": {}}}));
+    let after = object(json!({"resources": {"cpu": 1}}), &[applied, user]);
+    assert_eq!(
+        classified(&before, &after),
+        (Writer::User, ".spec.resources.cpu".to_owned())
+    );
+}
+
+#[test]
+fn keyed_items_change_alone_and_a_new_order_is_a_users_change_of_the_list() {
+    let item = |name: &str, value: u8| json!({"name": name, "value": value});
+    let keys = json!({"f:env": {"k:{\"name\":\"a\"}": {".": {}}, "k:{\"name\":\"b\"}": {".": {}}}});
+    let env = |items: Value| object(json!({"env": items}), &[(FLUX, 1, keys.clone())]);
+    let before = env(json!([item("a", 1), item("b", 1)]));
+    let changed = classified(&before, &env(json!([item("c", 1), item("b", 2)]))).1;
+    assert_eq!(
+        changed,
+        r#".spec.env[name="c"] .spec.env[name="b"].value .spec.env[name="a"]"#
+    );
+    let swapped = classified(&before, &env(json!([item("b", 1), item("a", 1)])));
+    assert_eq!(swapped, (Writer::User, ".spec.env".to_owned()));
+    let repeated = classified(&before, &env(json!([item("a", 1), item("a", 2)])));
+    assert_eq!(repeated.1, ".spec.env");
+}
+
+#[test]
+fn changed_fields_are_set_on_a_document_that_changed_otherwise() {
+    let keys = json!({"f:ports": {"k:{\"port\":1,\"protocol\":\"TCP\"}": {}}});
+    let merged = |old: Value, new: Value, document: Value| {
+        let [old, new] = [old, new].map(|spec| object(spec, &[(FLUX, 1, keys.clone())]));
+        let mut document = json!({"spec": document});
+        let fields = classify_write(Some(&old), &new).1.unwrap();
+        copy_fields(&mut document, &Value::Object(new.value()), &fields);
+        document["spec"].take()
+    };
+    let port = |port: u8, protocol: &str, name: &str| json!({"port": port, "protocol": protocol, "name": name});
+    assert_eq!(
+        merged(
+            json!({"ports": [port(1, "UDP", "u"), port(1, "TCP", "t")], "image": "1.6"}),
+            json!({"ports": [port(1, "UDP", "u"), port(2, "TCP", "new"), port(1, "TCP", "web")], "image": "1.6"}),
+            json!({"ports": [port(1, "UDP", "u"), {"port": 1, "name": "t"}], "image": "1.3"}),
+        ),
+        json!({"ports": [port(1, "UDP", "u"), port(2, "TCP", "new"), {"port": 1, "name": "web"}], "image": "1.3"}),
+    );
+    assert_eq!(
+        merged(
+            json!({"labels": {"a": "1"}, "probe": {"path": "/", "period": 1}}),
+            json!({"labels": {"a": "1", "b": "1"}, "probe": {"path": "/", "period": 2}}),
+            json!({}),
+        ),
+        json!({"labels": {"b": "1"}, "probe": {"path": "/", "period": 2}}),
+        "a removed parent returns whole, unless its entries are independent"
+    );
+    let without_labels = |document| merged(json!({"labels": {"a": "1"}}), json!({}), document);
+    assert_eq!(without_labels(json!({"labels": {"a": "1"}})), json!({}));
+    assert_eq!(
+        without_labels(json!({"labels": {"a": "1", "b": "1"}})),
+        json!({"labels": {"b": "1"}})
+    );
+}
+
+#[test]
+fn paths_overlap_in_their_display_form_too() {
+    let label = FieldPath::of_keys(&["labels", "a.b"]);
+    for (other, overlaps) in [
+        (&[][..], true),
+        (&["labels"], true),
+        (&["labels", "a"], false),
+        (&["label"], false),
+    ] {
+        let other = FieldPath::of_keys(other);
+        assert_eq!(label.overlaps(&other), overlaps, "{other}");
+        assert_eq!(label.overlaps_text(&other.to_string()), overlaps, "{other}");
+    }
+}

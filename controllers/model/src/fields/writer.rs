@@ -1,0 +1,80 @@
+//! Tells from managed fields whether a user or the applier caused a watch event.
+//!
+//! Changing a value takes it from its other owners, so the owner of a changed value is its writer. The newest manager
+//! proves nothing: times have whole seconds, and an update that only removes fields records no manager.
+
+use serde_json::{Map, Value};
+
+use super::{FieldPath, Ownership, diff};
+use crate::applier::Writer;
+use crate::object::DesiredObject;
+
+/// Returns the writer of a new state and the fields that it changed; `None` for a new object. Both states must carry
+/// their ownership.
+pub fn classify_write(
+    before: Option<&DesiredObject>,
+    after: &DesiredObject,
+) -> (Writer, Option<Vec<FieldPath>>) {
+    let old_owners = before.map(DesiredObject::ownership).unwrap_or_default();
+    let new_owners = after.ownership();
+    let old = before.map_or_else(
+        || Value::Object(Map::new()),
+        DesiredObject::value_with_withheld,
+    );
+    let new = after.value_with_withheld();
+    let difference = diff(&old, &new, &[&new_owners, &old_owners]);
+    let fields = difference.fields.iter();
+    let (set, removed): (Vec<_>, Vec<_>) = fields.partition(|field| field.get(&new).is_some());
+    let old_time = old_owners.applied_at();
+    let writer = if old_time.is_some() && new_owners.applied_at() > old_time {
+        Writer::Applier
+    } else if set
+        .iter()
+        .any(|field| new_owners.other_owner(field).is_some())
+    {
+        Writer::User
+    } else if set.iter().any(|field| new_owners.applier_owns(field))
+        || (old_time.is_none() && new_owners.has_applier())
+        // An applier that sets nothing but the name may leave no entry.
+        || (before.is_none() && after.applier().is_some() && new_owners.is_empty())
+    {
+        Writer::Applier
+    } else if only_applied(&removed, &old_owners) {
+        Writer::Unknown
+    } else {
+        Writer::User
+    };
+    (writer, before.map(|_| difference.all()))
+}
+
+fn only_applied(fields: &[&FieldPath], owners: &Ownership) -> bool {
+    fields.iter().any(|field| owners.applier_owns(field))
+        && fields
+            .iter()
+            .all(|field| owners.other_owner(field).is_none())
+}
+
+/// Returns what is known about who deleted an object, given its last state. Appliers only delete what they applied.
+pub fn classify_removal(last: &DesiredObject) -> Writer {
+    if last.applier().is_none() && !last.ownership().has_applier() {
+        return Writer::User;
+    }
+    let value = Value::Object(last.value());
+    let text = |map: &str, key: &str| value["metadata"][map][key].as_str();
+    let forced =
+        ["annotations", "labels"].map(|map| text(map, "kustomize.toolkit.fluxcd.io/force"));
+    let options = text("annotations", "argocd.argoproj.io/sync-options").unwrap_or_default();
+    let is_hook = ["argocd.argoproj.io/hook", "helm.sh/hook"].map(|key| text("annotations", key));
+    if is_hook.iter().flatten().any(|hook| *hook != "Skip") {
+        Writer::UnknownHook
+    } else if forced
+        .iter()
+        .flatten()
+        .any(|force| force.eq_ignore_ascii_case("enabled"))
+        || options.contains("Force=true")
+    {
+        Writer::UnknownReplaceable
+    } else {
+        Writer::Unknown
+    }
+}
