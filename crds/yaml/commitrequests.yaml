@@ -74,9 +74,9 @@ spec:
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
-                - message: message holds no control character except newline
+                - message: message must not contain control characters except newline
                   rule: '!self.matches(''[\\x00-\\x09\\x0b-\\x1f\\x7f]'')'
-                - message: message holds more than whitespace
+                - message: message must contain more than whitespace
                   rule: self.matches('[^\\s\\p{Z}\\x{85}]')
               whenNothingToCommit:
                 default: Resolve

@@ -111,9 +111,9 @@ spec:
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
-                            - message: 'names holds exact names: write from: All to admit every namespace'
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
                               rule: self != '*'
-                            - message: 'names holds exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
                               rule: '!self.contains(''{'')'
                             - message: 'not a namespace name: lower-case letters, digits and inner dashes'
                               rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
@@ -164,13 +164,13 @@ spec:
                         message: 'from: Names needs names'
                         rule: self.from != 'Names' || has(self.names)
                       - fieldPath: .names
-                        message: 'names goes only with from: Names'
+                        message: 'names is only allowed with from: Names'
                         rule: '!has(self.names) || self.from == ''Names'''
                       - fieldPath: .selector
                         message: 'from: Selector needs a selector'
                         rule: self.from != 'Selector' || has(self.selector)
                       - fieldPath: .selector
-                        message: 'selector goes only with from: Selector'
+                        message: 'selector is only allowed with from: Selector'
                         rule: '!has(self.selector) || self.from == ''Selector'''
                     sourceNamespaces:
                       description: 'Namespaces of the source cluster whose CommitRequests are allowed: exact names, or * for every namespace that the GitTarget may mirror.'
@@ -178,7 +178,7 @@ spec:
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
-                        - message: 'a namespace here is written out: variables are not replaced'
+                        - message: 'the namespace must be a literal name: variables are not replaced'
                           rule: '!self.contains(''{'')'
                         - message: 'not a namespace name: lower-case letters, digits and inner dashes, or * alone'
                           rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
@@ -193,7 +193,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               applierClaimRef:
-                description: 'The FluxClaim or ArgoCDClaim in this namespace for the applier of this folder. Not implemented yet: the applier follows its own schedule.'
+                description: The FluxClaim or ArgoCDClaim in this namespace for the applier of this folder. If omitted, an applier follows its own schedule.
                 properties:
                   kind:
                     description: Kind of the claim.
@@ -379,7 +379,7 @@ spec:
                 type: object
               onRefusal:
                 default: Ignore
-                description: 'What to do after an edit is refused. Reapply asks the applier to restore the state in Git; it needs an applier claim, which is not implemented yet. Default: "Ignore".'
+                description: 'What to do after an edit is refused. Reapply asks the applier to restore the state in Git; it needs an applier claim. Default: "Ignore".'
                 enum:
                 - Ignore
                 - Reapply
@@ -395,11 +395,11 @@ spec:
                 x-kubernetes-validations:
                 - message: 'path is immutable: delete this object and create a new one'
                   rule: self == oldSelf
-                - message: path is relative to the repository and has no slash at either end; . is its root
+                - message: path is relative to the repository and must not start or end with a slash; . is its root
                   rule: '!self.startsWith(''/'') && !self.endsWith(''/'')'
-                - message: path has no empty, '.' or '..' part; . alone is the root of the repository
+                - message: path must not have an empty, '.' or '..' segment; . alone is the root of the repository
                   rule: self == '.' || !self.matches('(^|/)\\.{1,2}(/|$)|//')
-                - message: path has no backslash and no control character
+                - message: path must not contain a backslash or a control character
                   rule: '!self.matches(''[\\x00-\\x1f\\x7f\\\\]'')'
               placement:
                 description: Where to write an object that has no document yet. Existing documents are never moved.

@@ -81,9 +81,9 @@ spec:
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
-                            - message: 'names holds exact names: write from: All to admit every namespace'
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
                               rule: self != '*'
-                            - message: 'names holds exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
                               rule: '!self.contains(''{'')'
                             - message: 'not a namespace name: lower-case letters, digits and inner dashes'
                               rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
@@ -134,13 +134,13 @@ spec:
                         message: 'from: Names needs names'
                         rule: self.from != 'Names' || has(self.names)
                       - fieldPath: .names
-                        message: 'names goes only with from: Names'
+                        message: 'names is only allowed with from: Names'
                         rule: '!has(self.names) || self.from == ''Names'''
                       - fieldPath: .selector
                         message: 'from: Selector needs a selector'
                         rule: self.from != 'Selector' || has(self.selector)
                       - fieldPath: .selector
-                        message: 'selector goes only with from: Selector'
+                        message: 'selector is only allowed with from: Selector'
                         rule: '!has(self.selector) || self.from == ''Selector'''
                   required:
                   - consumerNamespaces

@@ -58,9 +58,9 @@ spec:
                           rule: '!self.replace(''{consumer.namespace}'', '''').replace(''{consumer.name}'', '''').contains(''{'')'
                         - message: a closing brace without a variable
                           rule: '!self.matches(''(^|\\})[^{]*\\}'')'
-                        - message: 'a variable is a whole path segment: at the start or after a slash, and at the end or before one'
+                        - message: 'a variable must be a whole path segment: at the start or after a slash, and at the end or before one'
                           rule: '!self.matches(''[^/]\\{|\\}[^/]'')'
-                        - message: '{consumer.name} needs {consumer.namespace} in the same pattern: a name alone bounds nothing'
+                        - message: '{consumer.name} needs {consumer.namespace} in the same pattern: a name alone is not unique across namespaces'
                           rule: '!self.contains(''{consumer.name}'') || self.contains(''{consumer.namespace}'')'
                         - message: '* is the only wildcard: no ?, no character classes, no escapes'
                           rule: '!self.matches(''[?\\[\\\\]'')'
@@ -84,9 +84,9 @@ spec:
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
-                            - message: 'names holds exact names: write from: All to admit every namespace'
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
                               rule: self != '*'
-                            - message: 'names holds exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
                               rule: '!self.contains(''{'')'
                             - message: 'not a namespace name: lower-case letters, digits and inner dashes'
                               rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
@@ -137,13 +137,13 @@ spec:
                         message: 'from: Names needs names'
                         rule: self.from != 'Names' || has(self.names)
                       - fieldPath: .names
-                        message: 'names goes only with from: Names'
+                        message: 'names is only allowed with from: Names'
                         rule: '!has(self.names) || self.from == ''Names'''
                       - fieldPath: .selector
                         message: 'from: Selector needs a selector'
                         rule: self.from != 'Selector' || has(self.selector)
                       - fieldPath: .selector
-                        message: 'selector goes only with from: Selector'
+                        message: 'selector is only allowed with from: Selector'
                         rule: '!has(self.selector) || self.from == ''Selector'''
                   required:
                   - branchPatterns
@@ -207,7 +207,7 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .message
-                  message: 'commit messages are set where the folder is: use spec.commit.message of the GitTarget'
+                  message: 'commit messages are configured per folder: use spec.commit.message of the GitTarget'
                   rule: '!has(self.message)'
               knownHostsRef:
                 description: ConfigMap or Secret in this namespace with SSH host keys. Host keys in the credential Secret take precedence.

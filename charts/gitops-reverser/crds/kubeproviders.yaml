@@ -65,7 +65,7 @@ spec:
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
-                        - message: the only variable here is {consumer.namespace}, and it stands alone
+                        - message: the only variable here is {consumer.namespace}, and it must be the whole value
                           rule: '!self.contains(''{'') || self == ''{consumer.namespace}'''
                         - message: 'not a namespace name: lower-case letters, digits and inner dashes, or * alone'
                           rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
@@ -89,9 +89,9 @@ spec:
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
-                            - message: 'names holds exact names: write from: All to admit every namespace'
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
                               rule: self != '*'
-                            - message: 'names holds exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
                               rule: '!self.contains(''{'')'
                             - message: 'not a namespace name: lower-case letters, digits and inner dashes'
                               rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
@@ -142,13 +142,13 @@ spec:
                         message: 'from: Names needs names'
                         rule: self.from != 'Names' || has(self.names)
                       - fieldPath: .names
-                        message: 'names goes only with from: Names'
+                        message: 'names is only allowed with from: Names'
                         rule: '!has(self.names) || self.from == ''Names'''
                       - fieldPath: .selector
                         message: 'from: Selector needs a selector'
                         rule: self.from != 'Selector' || has(self.selector)
                       - fieldPath: .selector
-                        message: 'selector goes only with from: Selector'
+                        message: 'selector is only allowed with from: Selector'
                         rule: '!has(self.selector) || self.from == ''Selector'''
                   required:
                   - applierNamespaces
@@ -197,9 +197,9 @@ spec:
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
-                            - message: 'names holds exact names: write from: All to admit every namespace'
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
                               rule: self != '*'
-                            - message: 'names holds exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
                               rule: '!self.contains(''{'')'
                             - message: 'not a namespace name: lower-case letters, digits and inner dashes'
                               rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
@@ -250,13 +250,13 @@ spec:
                         message: 'from: Names needs names'
                         rule: self.from != 'Names' || has(self.names)
                       - fieldPath: .names
-                        message: 'names goes only with from: Names'
+                        message: 'names is only allowed with from: Names'
                         rule: '!has(self.names) || self.from == ''Names'''
                       - fieldPath: .selector
                         message: 'from: Selector needs a selector'
                         rule: self.from != 'Selector' || has(self.selector)
                       - fieldPath: .selector
-                        message: 'selector goes only with from: Selector'
+                        message: 'selector is only allowed with from: Selector'
                         rule: '!has(self.selector) || self.from == ''Selector'''
                     sourceNamespaces:
                       description: 'Source namespaces that they may mirror: exact names, {consumer.namespace} for the GitTarget''s own namespace name, or * for all.'
@@ -264,7 +264,7 @@ spec:
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
-                        - message: the only variable here is {consumer.namespace}, and it stands alone
+                        - message: the only variable here is {consumer.namespace}, and it must be the whole value
                           rule: '!self.contains(''{'') || self == ''{consumer.namespace}'''
                         - message: 'not a namespace name: lower-case letters, digits and inner dashes, or * alone'
                           rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
@@ -344,7 +344,7 @@ spec:
               message: 'inCluster is immutable, adding or removing it included: delete this object and create a new one'
               rule: has(self.inCluster) == has(oldSelf.inCluster) && (!has(self.inCluster) || self.inCluster == oldSelf.inCluster)
             - fieldPath: .client
-              message: 'client cannot be set beside inCluster: the operator''s own client is shared'
+              message: 'client cannot be set together with inCluster: the operator''s own client is shared'
               rule: '!has(self.client) || !has(self.inCluster)'
             - fieldPath: .commitRequests
               message: 'an inCluster provider takes only Ignore: the requests of the operator''s own cluster are always served'
