@@ -231,9 +231,9 @@ kubeProvider:
   allowedApplierClaims: null
 
 applierAccess:
-  # -- RBAC for Flux objects. Not built yet and refused.
+  # -- Let FluxClaims suspend and trigger Kustomizations in this cluster.
   flux: false
-  # -- RBAC for Argo CD objects. Not built yet and refused.
+  # -- Let ArgoCDClaims turn off automated sync and sync Applications in this cluster.
   argocd: false
 
 podDisruptionBudget:

@@ -2,8 +2,6 @@
 {{- define "gitops-reverser.validate" -}}
 {{- $notBuilt := dict
   "servers.metrics.tls.enabled" .Values.servers.metrics.tls.enabled
-  "applierAccess.flux" .Values.applierAccess.flux
-  "applierAccess.argocd" .Values.applierAccess.argocd
 }}
 {{- range $value, $enabled := $notBuilt }}
 {{- if $enabled }}
@@ -18,6 +16,9 @@
 {{- end }}
 {{- if and (not .Values.serviceAccount.create) (not .Values.serviceAccount.name) }}
 {{- fail "serviceAccount.create=false needs serviceAccount.name" }}
+{{- end }}
+{{- if and (not .Values.rbac.create) (or .Values.applierAccess.flux .Values.applierAccess.argocd) }}
+{{- fail "applierAccess only adds RBAC rules and needs rbac.create=true" }}
 {{- end }}
 {{- if and (eq .Values.rbac.watchTypes.mode "selected") (not .Values.rbac.watchTypes.selected) }}
 {{- fail "rbac.watchTypes.mode=selected needs at least one entry in rbac.watchTypes.selected" }}

@@ -43,8 +43,12 @@ rules:
   - apiGroups: [configbutler.ai]
     resources: [gitbranches]
     verbs: [patch, update]
+  # The finalizer that blocks deletion of a claim until its applier is handed back.
   - apiGroups: [configbutler.ai]
-    resources: [gitbranches/finalizers]
+    resources: [argocdclaims, fluxclaims]
+    verbs: [patch]
+  - apiGroups: [configbutler.ai]
+    resources: [argocdclaims/finalizers, fluxclaims/finalizers, gitbranches/finalizers]
     verbs: [update]
   - apiGroups: ["", events.k8s.io]
     resources: [events]

@@ -228,6 +228,8 @@ fn the_operator_may_do_what_it_must_and_no_more() {
         "watch gittargets.configbutler.ai -A",
         "patch gitbranches.configbutler.ai --subresource=status -A",
         "patch gitbranches.configbutler.ai -A",
+        "patch fluxclaims.configbutler.ai -A",
+        "update argocdclaims.configbutler.ai --subresource=finalizers -A",
         "create events -A",
         "create events.events.k8s.io -A",
         "watch namespaces",

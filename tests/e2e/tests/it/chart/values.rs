@@ -30,14 +30,6 @@ fn a_feature_that_is_not_built_is_refused_by_name() {
             json!({"servers": {"metrics": {"tls": {"enabled": true}}}}),
             "servers.metrics.tls.enabled=true",
         ),
-        (
-            json!({"applierAccess": {"flux": true}}),
-            "applierAccess.flux=true",
-        ),
-        (
-            json!({"applierAccess": {"argocd": true}}),
-            "applierAccess.argocd=true",
-        ),
         (json!({"tls": {"mode": "secret"}}), "tls.mode=secret"),
         (json!({"replicaCount": 2}), "replicaCount above 1"),
     ];
