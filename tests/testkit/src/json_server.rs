@@ -25,20 +25,11 @@ pub struct JsonServer {
 struct JsonHandler<F>(F);
 
 impl JsonServer {
-    /// Answers each request with a function of its URL and body (`null` when it has none).
+    /// Answers each request with a function of its URL and body (`null` when it has none). It may block.
     pub fn start(answer: impl Fn(&str, Value) -> Value + Send + Sync + 'static) -> Result<Self> {
         let authority = Authority::new("json-server-ca")?;
-        let keys = authority.issue_server(&["127.0.0.1"])?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()?
-            .with_no_client_auth()
-            .with_single_cert(
-                vec![CertificateDer::from_pem_slice(keys.certificate.as_bytes())?],
-                PrivateKeyDer::from_pem_slice(keys.key.as_bytes())?,
-            )?;
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        let tls = TlsAcceptor::from(Arc::new(config));
+        let tls = loopback_acceptor(&authority)?;
         Ok(Self {
             server: HttpServer::start(address, Some(tls), Arc::new(JsonHandler(answer)))?,
             authority: authority.certificate(),
@@ -61,6 +52,20 @@ impl JsonServer {
     }
 }
 
+/// Returns a TLS acceptor with a certificate for 127.0.0.1 from that CA.
+pub(crate) fn loopback_acceptor(authority: &Authority) -> Result<TlsAcceptor> {
+    let keys = authority.issue_server(&["127.0.0.1"])?;
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(
+            vec![CertificateDer::from_pem_slice(keys.certificate.as_bytes())?],
+            PrivateKeyDer::from_pem_slice(keys.key.as_bytes())?,
+        )?;
+    Ok(TlsAcceptor::from(Arc::new(config)))
+}
+
 impl<F: Fn(&str, Value) -> Value + Send + Sync + 'static> Handler for JsonHandler<F> {
     fn answer(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response> {
         Box::pin(async move {
@@ -69,7 +74,8 @@ impl<F: Fn(&str, Value) -> Value + Send + Sync + 'static> Handler for JsonHandle
             let url = format!("https://{host}{}", request.uri().path());
             let body = request.into_body().collect().await;
             let body = body.map(|body| body.to_bytes()).unwrap_or_default();
-            let answer = self.0(&url, serde_json::from_slice(&body).unwrap_or_default());
+            let body = serde_json::from_slice(&body).unwrap_or_default();
+            let answer = tokio::task::block_in_place(|| self.0(&url, body));
             let mut response = Response::new(Full::from(answer.to_string()));
             response.headers_mut().insert(
                 http::header::CONTENT_TYPE,

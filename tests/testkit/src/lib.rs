@@ -14,12 +14,15 @@
     reason = "whoever waits for a build or looks for a log reads the terminal"
 )]
 
+pub mod admission;
+pub mod appliers;
 pub mod control_plane;
 pub mod forwarder;
 pub mod git;
 pub mod json_server;
 pub mod kubeconfig;
 pub mod kubectl;
+pub mod network;
 pub mod oidc;
 pub mod pki;
 pub mod ports;
@@ -27,6 +30,7 @@ pub mod redis;
 pub mod relay;
 pub mod usage;
 pub mod wait;
+pub mod watch_proxy;
 pub mod wire;
 pub mod workbench;
 

@@ -29,11 +29,12 @@ pub fn module_folders() -> Result<BTreeSet<PathBuf>> {
     Ok(folders)
 }
 
-/// Returns the folder of the sources of a tool whose package is a whole module, after fetching them where they are
-/// missing.
+/// Returns the folder of the sources of a tool whose package is a module or its `cmd`, after fetching them where
+/// they are missing.
 pub fn module_folder(tool: Tool) -> Result<PathBuf> {
     let recipe = Recipe::of(tool)?;
-    let folders = download(&recipe.folder, &[recipe.package])?;
+    let module = recipe.package.trim_end_matches("/cmd");
+    let folders = download(&recipe.folder, &[module])?;
     let mut folders = folders.into_iter();
     folders
         .next()

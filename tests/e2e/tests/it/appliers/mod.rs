@@ -1,0 +1,132 @@
+//! A folder that is shared with real Flux or real Argo CD.
+//!
+//! The scenarios in `edits`, `overwrites`, `lifecycle`, `restarts` and `measured` are written against [`Applier`], and
+//! `suite_flux` and `suite_argocd` run them. The tests of a suite share one control plane, applier and operator
+//! (`suite`); each has its own namespace and repository (`folder`).
+
+mod client;
+mod edits;
+mod folder;
+mod lifecycle;
+mod measured;
+mod overwrites;
+mod report;
+mod restarts;
+mod suite;
+mod suite_argocd;
+mod suite_flux;
+mod tree;
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use self::client::Resource;
+use self::folder::Folder;
+
+/// What differs between Flux and Argo CD. "The applier" of a folder is its Kustomization or Application.
+trait Applier: Send + Sync {
+    fn kinds(&self) -> &'static Kinds;
+
+    fn logs(&self) -> &Path;
+
+    /// Creates the applier of a folder, with pruning on, and whatever else it needs.
+    fn create(&self, folder: &Folder);
+
+    /// Asks an applier that nobody holds to fetch and apply, as its own webhook receiver does.
+    fn refresh(&self, folder: &Folder);
+
+    /// Returns the merge patch that turns the applier's own schedule on or off.
+    fn switch(&self, automatic: bool) -> Value;
+
+    fn is_automatic(&self, applier: &Value) -> bool;
+
+    /// Returns whether an apply that somebody requested can be running.
+    fn is_requested(&self, applier: &Value) -> bool;
+
+    /// Returns the commit of the last successful apply.
+    fn applied<'a>(&self, applier: &'a Value) -> Option<&'a str>;
+
+    /// Returns whether a live object has the label or annotation that lets the applier prune it.
+    fn owns(&self, object: &Value) -> bool;
+
+    /// Lets the applier delete and recreate the object of this document when it cannot be patched.
+    fn allow_replacement(&self, folder: &Folder, document: &mut Value);
+}
+
+struct Kinds {
+    claim: Resource,
+    /// The field of the claim's spec that names the applier.
+    reference: &'static str,
+    applier: Resource,
+    /// The namespace of the appliers.
+    namespace: &'static str,
+}
+
+/// Declares a test of the suite for each function that takes the module's `SUITE`.
+macro_rules! tests {
+    ($ignored:meta; $($module:ident::$name:ident,)*) => {
+        $(
+            #[test]
+            #[$ignored]
+            fn $name() {
+                $module::$name(&SUITE);
+            }
+        )*
+    };
+}
+
+/// Declares the tests that hold for every applier.
+macro_rules! common_tests {
+    ($ignored:meta) => {
+        use super::{edits, lifecycle, overwrites};
+
+        super::tests! { $ignored;
+            lifecycle::an_unreferenced_claim_is_ready_and_leaves_the_applier_alone,
+            lifecycle::naming_a_claim_holds_the_applier_and_converges_once,
+            lifecycle::a_second_claim_waits_and_then_inherits_the_hold,
+            lifecycle::deleting_the_claim_restores_the_switch_and_loses_no_edit,
+            lifecycle::revoking_the_grant_restores_the_switch_and_loses_no_edit,
+            lifecycle::an_applier_that_was_switched_off_stays_off_when_handed_back,
+            lifecycle::an_applier_in_a_management_cluster_is_held_and_asked,
+            edits::a_foreign_commit_is_applied_once_and_causes_no_commit,
+            edits::a_live_edit_gives_one_commit_and_one_later_catch_up,
+            edits::an_open_commit_window_and_a_foreign_commit_survive_one_apply,
+            edits::a_rollback_in_git_survives_a_live_label_and_a_resync,
+            edits::the_live_value_wins_when_both_sides_change_a_field,
+            edits::twenty_live_edits_persist_without_an_apply,
+            edits::a_forced_replacement_leaves_the_document_unchanged,
+            edits::an_object_created_live_is_adopted_and_later_pruned,
+            edits::a_removed_field_of_another_manager_becomes_a_leftover,
+            edits::a_field_added_with_kubectl_and_removed_in_git_does_not_return,
+            edits::a_foreign_commit_is_applied_under_continuous_edits,
+            edits::a_rejected_manifest_fails_the_apply_until_a_commit_fixes_it,
+            edits::a_refused_edit_is_reverted_each_time,
+            edits::a_save_can_wait_until_it_is_applied,
+            edits::a_foreign_commit_is_applied_while_the_target_is_suspended,
+            overwrites::an_overwritten_edit_returns_through_one_repair,
+            overwrites::an_edit_before_the_repair_keeps_both_edits,
+            overwrites::an_edit_undone_during_an_apply_stays_undone,
+            overwrites::an_edit_whose_event_arrives_after_the_apply_survives,
+            overwrites::a_document_restored_before_its_prune_event_survives,
+            overwrites::an_object_deleted_during_an_apply_stays_deleted,
+        }
+
+        /// These stop the operator or measure time, so nothing else runs beside them.
+        mod alone {
+            use super::super::{measured, overwrites, restarts};
+            use super::SUITE;
+
+            super::super::tests! { $ignored;
+                overwrites::an_undone_edit_stays_undone_without_attribution,
+                restarts::a_push_and_an_edit_during_downtime_both_survive,
+                restarts::a_kill_at_each_step_of_an_apply_ends_held_and_equal,
+                restarts::an_applier_can_be_resumed_by_hand_when_the_operator_is_gone,
+                measured::minutes_of_edits_pushes_and_kills_lose_nothing,
+                measured::benchmark_from_push_to_applied,
+            }
+        }
+    };
+}
+
+use {common_tests, tests};

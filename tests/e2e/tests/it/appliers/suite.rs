@@ -1,0 +1,146 @@
+//! What the tests of one suite share: control plane, Git server, applier and operator.
+//!
+//! A suite lives in a `static` and is never dropped; its processes are killed when the test process ends.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use anyhow::{Result, ensure};
+use e2e::attribution::AuditSetup;
+use e2e::stage::{OPERATOR_NAMESPACE, Setting, Stage};
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use serde_json::json;
+use testkit::admission::Admission;
+use testkit::{ControlPlane, Controllers, ports, wait};
+
+use super::Applier;
+use super::client::{Client, Resource};
+use crate::push_receiver;
+
+const RECEIVER: &str = "generic-hmac";
+
+/// The resources whose updates can be paused, besides namespaces.
+const PAUSABLE: [&str; 5] = [
+    "gitrepositories",
+    "kustomizations",
+    "applications",
+    "fluxclaims/status",
+    "argocdclaims/status",
+];
+
+pub(super) struct Suite {
+    pub(super) applier: Box<dyn Applier>,
+    pub(super) client: Client,
+    pub(super) admission: Admission,
+    /// The user name of the operator.
+    pub(super) operator_user: String,
+    stage: Mutex<Stage>,
+    turns: RwLock<()>,
+    receiver_port: u16,
+    receiver_path: String,
+    _audit: AuditSetup,
+}
+
+/// A test's permission to run: beside others, or alone.
+pub(super) enum Turn {
+    Shared {
+        _guard: RwLockReadGuard<'static, ()>,
+    },
+    Alone {
+        _guard: RwLockWriteGuard<'static, ()>,
+    },
+}
+
+impl Suite {
+    /// Starts everything. `access` is the applier's key in the chart's `applierAccess`.
+    pub(super) fn start(access: &str, install: impl FnOnce(&Stage) -> Box<dyn Applier>) -> Self {
+        let receiver_port = ports::free().unwrap();
+        let address = format!("127.0.0.1:{receiver_port}");
+        let grant = json!({"consumerNamespaces": {"from": "All"}, "applierNamespaces": ["*"]});
+        let mut setting = Setting {
+            // Argo CD prunes in the foreground, which needs the garbage collector.
+            control_plane: ControlPlane::builder().controllers(Controllers::Cluster),
+            values: json!({
+                "applierAccess": {access: true},
+                "kubeProvider": {"allowedApplierClaims": [grant]},
+                "servers": {"receiver": {"enabled": true, "bindAddress": address, "port": receiver_port}},
+            }),
+            ..Setting::default()
+        };
+        let audit = AuditSetup::new().unwrap();
+        let mut stage = audit.prepare(&mut setting).unwrap();
+        // After a kill, the next process would wait for the Lease to expire.
+        stage.chart.args.push("--leader-elect=false".to_owned());
+        let applier = install(&stage);
+        let admission = Admission::start(&stage.admin, &PAUSABLE).unwrap();
+        stage.start_operator().unwrap();
+        push_receiver::apply_token(&stage, &json!({"token": push_receiver::TOKEN}));
+        push_receiver::apply_receiver(&stage, RECEIVER);
+        let account = &stage.chart.service_account;
+        Self {
+            applier,
+            admission,
+            client: Client::start(&stage.control_plane),
+            operator_user: format!("system:serviceaccount:{OPERATOR_NAMESPACE}:{account}"),
+            receiver_port,
+            receiver_path: push_receiver::wait_path(&stage, RECEIVER, ""),
+            stage: Mutex::new(stage),
+            turns: RwLock::default(),
+            _audit: audit,
+        }
+    }
+
+    pub(super) fn stage(&self) -> MutexGuard<'_, Stage> {
+        self.stage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn turn(&'static self, alone: bool) -> Turn {
+        match alone {
+            true => Turn::Alone {
+                _guard: self.turns.write().unwrap_or_else(PoisonError::into_inner),
+            },
+            false => Turn::Shared {
+                _guard: self.turns.read().unwrap_or_else(PoisonError::into_inner),
+            },
+        }
+    }
+
+    /// Replaces the operator's process, if there is one, and waits until the new one reconciles.
+    pub(super) fn start_operator(&self, attribution: bool) -> Result<()> {
+        let flag = format!("--author-attribution={attribution}");
+        self.stage().start_operator_with(&[flag])?;
+        let path = Resource::ours("GitReceiver", "gitreceivers").path("default", RECEIVER);
+        let annotation = "reconcile.configbutler.ai/requestedAt";
+        self.client.request(&path, annotation);
+        wait::until_ok("the operator to start", wait::GENEROUS, || {
+            self.stage().check_operator()?;
+            let receiver = self.client.get(&path)?;
+            let requested = &receiver["metadata"]["annotations"][annotation];
+            ensure!(receiver["status"]["lastHandledReconcileAt"] == *requested);
+            Ok(())
+        })
+    }
+
+    /// Delivers a push notice for `main`, and repeats it until the operator accepts it.
+    pub(super) fn notify(&self, url: &str) {
+        let body = json!({"branch": "main", "repository": url}).to_string();
+        let mac = Hmac::<sha2::Sha256>::new_from_slice(push_receiver::TOKEN.as_bytes()).unwrap();
+        let mac = mac.chain_update(&body).finalize().into_bytes();
+        let hex: String = mac.iter().map(|byte| format!("{byte:02x}")).collect();
+        let request = format!(
+            "POST {} HTTP/1.0\r\nX-Signature: sha256={hex}\r\nContent-Length: {}\r\n\r\n{body}",
+            self.receiver_path,
+            body.len()
+        );
+        wait::until_ok("the push notice to be accepted", wait::GENEROUS, || {
+            let mut stream = TcpStream::connect(("127.0.0.1", self.receiver_port))?;
+            stream.write_all(request.as_bytes())?;
+            let mut response = String::new();
+            stream.read_to_string(&mut response)?;
+            ensure!(response.get(9..10) == Some("2"), "{response}");
+            Ok(())
+        })
+        .unwrap();
+    }
+}

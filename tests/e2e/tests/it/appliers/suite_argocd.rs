@@ -1,0 +1,227 @@
+//! The scenarios with Argo CD, and those that only Argo CD has. They run in a network namespace.
+
+use std::path::Path;
+use std::sync::{LazyLock, OnceLock};
+use std::time::Duration;
+
+use anyhow::ensure;
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use e2e::stage::{GIT_PASSWORD, GIT_USER};
+use serde_json::{Value, json};
+use testkit::appliers::ArgoCd;
+use testkit::{Person, Tool, Tools, network, wait};
+
+use super::client::{Resource, SECRET, USER};
+use super::folder::{Folder, Options};
+use super::lifecycle::held_by;
+use super::suite::Suite;
+use super::tree::PATH;
+use super::{Applier, Kinds};
+
+const NAMESPACE: &str = ArgoCd::NAMESPACE;
+const API_VERSION: &str = "argoproj.io/v1alpha1";
+const APPLICATION: Resource = Resource::new(API_VERSION, "Application", "applications");
+const APPLICATION_SET: Resource = Resource::new(API_VERSION, "ApplicationSet", "applicationsets");
+const KINDS: Kinds = Kinds {
+    claim: Resource::ours("ArgoCDClaim", "argocdclaims"),
+    reference: "applicationRef",
+    applier: APPLICATION,
+    namespace: NAMESPACE,
+};
+
+static ARGO_CD: OnceLock<ArgoCd> = OnceLock::new();
+
+static SUITE: LazyLock<Suite> = LazyLock::new(|| {
+    use Tool::{Etcd, KubeApiserver, KubeControllerManager, Kubectl};
+    Tools::ensure(&[Etcd, KubeApiserver, KubeControllerManager, Kubectl]).unwrap();
+    ArgoCd::prepare().unwrap();
+    network::isolate().unwrap();
+    Suite::start("argocd", |stage| {
+        let argocd = ARGO_CD.get_or_init(|| ArgoCd::start(&stage.control_plane).unwrap());
+        let url = format!("http://{}", stage.git.address());
+        let data =
+            json!({"type": "git", "url": url, "username": GIT_USER, "password": GIT_PASSWORD});
+        let credential = SECRET.object(NAMESPACE, "git", secret("repo-creds", data));
+        stage.admin.apply_all(&[credential]).unwrap();
+        Box::new(argocd)
+    })
+});
+
+super::common_tests!(ignore = "suite argocd");
+
+fn secret(purpose: &str, data: Value) -> Value {
+    let labels = json!({"argocd.argoproj.io/secret-type": purpose});
+    json!({"metadata": {"labels": labels}, "stringData": data})
+}
+
+/// Returns the spec of an Application that would undo every live edit if nobody held it.
+fn application(folder: &Folder) -> Value {
+    let mut source = json!({"repoURL": folder.url, "targetRevision": "main", "path": PATH});
+    if !folder.options.kustomize {
+        source["directory"] = json!({"recurse": true});
+    }
+    json!({
+        "project": "default",
+        "source": source,
+        "destination": {"server": "https://kubernetes.default.svc", "namespace": folder.name},
+        "syncPolicy": {"automated": {"prune": true, "selfHeal": true}},
+    })
+}
+
+impl Applier for &'static ArgoCd {
+    fn kinds(&self) -> &'static Kinds {
+        &KINDS
+    }
+
+    fn logs(&self) -> &Path {
+        ArgoCd::logs(self)
+    }
+
+    fn create(&self, folder: &Folder) {
+        let (client, name) = (&folder.suite.client, &folder.name);
+        let mut spec = application(folder);
+        if let Some(workload) = &folder.options.workload {
+            let user = workload.person(&Person::named("argocd").group("system:masters"));
+            let kubeconfig: Value = serde_json::from_str(&user.unwrap().text().unwrap()).unwrap();
+            let config = json!({
+                "bearerToken": kubeconfig["users"][0]["user"]["token"],
+                "tlsClientConfig": {"caData": BASE64_STANDARD.encode(workload.serving_authority())},
+            });
+            let data =
+                json!({"name": name, "server": workload.url(), "config": config.to_string()});
+            client.create(SECRET, NAMESPACE, name, secret("cluster", data));
+            spec["destination"]["server"] = json!(workload.url());
+        }
+        client.create(APPLICATION, NAMESPACE, name, json!({"spec": spec}));
+    }
+
+    fn refresh(&self, folder: &Folder) {
+        let patch = json!({"metadata": {"annotations": {"argocd.argoproj.io/refresh": "normal"}}});
+        folder.suite.client.patch(&folder.applier_path(), patch);
+    }
+
+    fn switch(&self, automatic: bool) -> Value {
+        json!({"spec": {"syncPolicy": {"automated": {"enabled": automatic}}}})
+    }
+
+    fn is_automatic(&self, applier: &Value) -> bool {
+        let automated = &applier["spec"]["syncPolicy"]["automated"];
+        automated.is_object() && automated["enabled"] != false
+    }
+
+    fn is_requested(&self, applier: &Value) -> bool {
+        applier["operation"].is_object()
+    }
+
+    fn applied<'a>(&self, applier: &'a Value) -> Option<&'a str> {
+        let (status, state) = (&applier["status"], &applier["status"]["operationState"]);
+        // Automated sync starts no operation for a commit that the cluster already matches.
+        if self.is_automatic(applier) && status["sync"]["status"] != "Synced" {
+            return None;
+        }
+        let revision = match self.is_automatic(applier) {
+            true => &status["sync"]["revision"],
+            false => &state["syncResult"]["revision"],
+        };
+        revision.as_str().filter(|_| state["phase"] == "Succeeded")
+    }
+
+    fn owns(&self, object: &Value) -> bool {
+        object["metadata"]["annotations"]["argocd.argoproj.io/tracking-id"].is_string()
+    }
+
+    fn allow_replacement(&self, _: &Folder, document: &mut Value) {
+        let options = json!({"argocd.argoproj.io/sync-options": "Force=true,Replace=true"});
+        document["metadata"]["annotations"] = options;
+    }
+}
+
+/// Takes more than five minutes, after which an operation counts as unresolved.
+#[test]
+#[ignore = "suite argocd"]
+fn somebody_elses_stuck_sync_is_followed_and_never_replaced() {
+    const POD: Resource = Resource::new("v1", "Pod", "pods");
+    let folder = Folder::shared(&SUITE, Options::default());
+    let client = &SUITE.client;
+    // There is no kubelet, so the hook runs until the test says that it has ended.
+    let hook = json!({
+        "metadata": {"annotations": {"argocd.argoproj.io/hook": "PreSync"}},
+        "spec": {"restartPolicy": "Never", "containers": [{"name": "migrate", "image": "migrate"}]},
+    });
+    let hook = serde_yaml::to_string(&POD.object(&folder.name, "migrate", hook)).unwrap();
+    {
+        let clone = folder.colleague.lock().unwrap();
+        clone.write(&format!("{PATH}/hook.yaml"), &hook).unwrap();
+        clone.commit("Add a migration").unwrap();
+        let push = ["push", "origin", "HEAD:refs/heads/migration"];
+        clone.git(&push).unwrap();
+    }
+    let theirs = json!({"initiatedBy": {"username": "ben"}, "sync": {"revision": "migration"}});
+    let patch = json!({"operation": theirs, "status": {"operationState": null}});
+    client.patch(&folder.applier_path(), patch);
+    let pod = POD.path(&folder.name, "migrate");
+    folder.wait("the hook", || client.get(&pod));
+
+    folder.push_value("db", "size", "large");
+    folder.edit("web", "color", "red");
+    folder.wait_in_git("web", "color", "red");
+    wait::until("Unresolved", Duration::from_secs(420), || {
+        std::thread::sleep(Duration::from_secs(2));
+        (folder.claim()["status"]["operation"]["phase"] == "Unresolved").then_some(())
+    })
+    .unwrap();
+    let claim = folder.claim_path();
+    folder.wait_condition(&claim, "Ready", "False", "OperationUnresolved");
+    let message = folder.claim()["status"]["operation"]["message"].to_string();
+    assert!(message.contains("migrate"), "{message}");
+    let running = &folder.applier()["operation"];
+    assert_eq!(running["initiatedBy"]["username"], "ben");
+    folder.edit("web", "size", "medium");
+    folder.wait_in_git("web", "size", "medium");
+
+    let ended = json!({"status": {"phase": "Succeeded"}});
+    client.patch(&format!("{pod}/status"), ended);
+    folder.settle();
+    folder.assert_data("web", json!({"color": "red", "size": "medium"}));
+    folder.assert_data("db", json!({"size": "large"}));
+    assert_eq!(folder.our_commits(), [USER, USER]);
+}
+
+#[test]
+#[ignore = "suite argocd"]
+fn an_application_set_must_turn_automated_sync_off_itself() {
+    let folder = Folder::committed(&SUITE, Options::default());
+    let (client, name) = (&SUITE.client, &folder.name);
+    let argocd = ARGO_CD.get().unwrap();
+    let _controller = argocd.start_application_sets(&client.kubectl).unwrap();
+    let spec = json!({
+        "generators": [{"list": {"elements": [{"name": name}]}}],
+        "template": {"metadata": {"name": "{{name}}"}, "spec": application(&folder)},
+    });
+    client.create(APPLICATION_SET, NAMESPACE, name, json!({"spec": spec}));
+    folder.wait_applied();
+
+    folder.create_claim(name);
+    folder.mirror();
+    let claim = folder.claim_path();
+    folder.wait_condition(&claim, "Configured", "False", "OwnedByApplicationSet");
+    folder.stay_quiet();
+    for state in folder.applier_history() {
+        assert!(SUITE.applier.is_automatic(&state), "{state}");
+        assert!(!state["metadata"].to_string().contains("gitops-reverser"));
+    }
+
+    let off = json!({"spec": {"template": SUITE.applier.switch(false)}});
+    client.patch(&APPLICATION_SET.path(NAMESPACE, name), off);
+    folder.wait("the template to reach the Application", || {
+        ensure!(!SUITE.applier.is_automatic(&folder.applier()));
+        Ok(())
+    });
+    client.request(&claim, "reconcile.configbutler.ai/requestedAt");
+    folder.wait_condition(&claim, "Ready", "True", "");
+    folder.push_value("db", "size", "large");
+    folder.settle();
+    folder.assert_data("db", json!({"size": "large"}));
+    assert_eq!(held_by(&folder.applier()), None);
+}

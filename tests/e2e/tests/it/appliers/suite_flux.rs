@@ -1,0 +1,186 @@
+//! The scenarios with Flux, and those that only Flux has.
+
+use std::path::Path;
+use std::sync::LazyLock;
+
+use anyhow::ensure;
+use e2e::stage::{GIT_PASSWORD, GIT_USER};
+use serde_json::{Value, json};
+use testkit::appliers::Flux;
+
+use super::client::{Resource, SECRET, USER};
+use super::folder::{Folder, Options};
+use super::lifecycle::held_by;
+use super::suite::Suite;
+use super::tree::PATH;
+use super::{Applier, Kinds};
+
+const NAMESPACE: &str = Flux::NAMESPACE;
+const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
+const GIT_REPOSITORY: Resource = Resource::new(
+    "source.toolkit.fluxcd.io/v1",
+    "GitRepository",
+    "gitrepositories",
+);
+const KUSTOMIZATION: Resource = Resource::new(
+    "kustomize.toolkit.fluxcd.io/v1",
+    "Kustomization",
+    "kustomizations",
+);
+const KINDS: Kinds = Kinds {
+    claim: Resource::ours("FluxClaim", "fluxclaims"),
+    reference: "kustomizationRef",
+    applier: KUSTOMIZATION,
+    namespace: NAMESPACE,
+};
+
+static SUITE: LazyLock<Suite> = LazyLock::new(|| {
+    Suite::start("flux", |stage| {
+        Box::new(Flux::start(&stage.control_plane).unwrap())
+    })
+});
+
+super::common_tests!(ignore = "suite flux");
+
+/// Creates the GitRepository. With an interval of an hour, only requests move it.
+fn create_source(folder: &Folder) {
+    let (client, name) = (&folder.suite.client, &folder.name);
+    let mut secret = json!({"username": GIT_USER, "password": GIT_PASSWORD});
+    if let Some(workload) = &folder.options.workload {
+        secret["value"] = json!(workload.admin().text().unwrap());
+    }
+    client.create(SECRET, NAMESPACE, name, json!({"stringData": secret}));
+    let spec = json!({"url": folder.url, "ref": {"branch": "main"}, "secretRef": {"name": name}, "interval": "1h"});
+    client.create(GIT_REPOSITORY, NAMESPACE, name, json!({"spec": spec}));
+    // A Kustomization that finds no artifact waits half a minute.
+    let source = GIT_REPOSITORY.path(NAMESPACE, name);
+    folder.wait_condition(&source, "Ready", "True", "");
+}
+
+fn kustomization(folder: &Folder, path: &str) -> Value {
+    let source = json!({"kind": "GitRepository", "name": folder.name});
+    json!({"spec": {"sourceRef": source, "path": path, "prune": true, "interval": "1h"}})
+}
+
+impl Applier for Flux {
+    fn kinds(&self) -> &'static Kinds {
+        &KINDS
+    }
+
+    fn logs(&self) -> &Path {
+        self.logs()
+    }
+
+    fn create(&self, folder: &Folder) {
+        create_source(folder);
+        let mut fields = kustomization(folder, PATH);
+        if folder.options.workload.is_some() {
+            fields["spec"]["kubeConfig"] = json!({"secretRef": {"name": folder.name}});
+        }
+        let client = &folder.suite.client;
+        client.create(KUSTOMIZATION, NAMESPACE, &folder.name, fields);
+    }
+
+    fn refresh(&self, folder: &Folder) {
+        let source = GIT_REPOSITORY.path(NAMESPACE, &folder.name);
+        folder.suite.client.request(&source, REQUESTED_AT);
+    }
+
+    fn switch(&self, automatic: bool) -> Value {
+        json!({"spec": {"suspend": !automatic}})
+    }
+
+    fn is_automatic(&self, applier: &Value) -> bool {
+        applier["spec"]["suspend"] != true
+    }
+
+    fn is_requested(&self, applier: &Value) -> bool {
+        self.is_automatic(applier)
+    }
+
+    fn applied<'a>(&self, applier: &'a Value) -> Option<&'a str> {
+        let revision = applier["status"]["lastAppliedRevision"].as_str()?;
+        revision.strip_prefix("main@sha1:")
+    }
+
+    fn owns(&self, object: &Value) -> bool {
+        object["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/name"].is_string()
+    }
+
+    fn allow_replacement(&self, folder: &Folder, _: &mut Value) {
+        let force = json!({"spec": {"force": true}});
+        folder.suite.client.patch(&folder.applier_path(), force);
+    }
+}
+
+#[test]
+#[ignore = "suite flux"]
+fn a_field_added_during_an_apply_is_restored_after_flux_removes_it() {
+    let folder = Folder::shared(&SUITE, Options::default());
+    let apply = folder.pause_an_apply();
+    folder.edit("web", "shape", "round");
+    folder.wait_in_git("web", "shape", "round");
+    drop(apply);
+    folder.wait_operations("Repair", 1);
+    folder.settle();
+    assert_eq!(folder.values_in_git("web", "shape"), ["", "round"]);
+    assert_eq!(folder.our_commits(), [USER]);
+}
+
+#[test]
+#[ignore = "suite flux"]
+fn a_kustomization_resumed_by_hand_on_a_stale_artifact_is_suspended_and_repaired() {
+    let folder = Folder::shared(&SUITE, Options::default());
+    folder.edit("web", "color", "red");
+    folder.wait_in_git("web", "color", "red");
+    let resume = SUITE.applier.switch(true);
+    SUITE
+        .client
+        .patch_as("flux", &folder.applier_path(), resume);
+    folder.wait_operations("Repair", 1);
+    folder.settle();
+    assert_eq!(folder.values_in_git("web", "color"), ["blue", "red"]);
+    assert_eq!(folder.reasons(), ["", "Repair"]);
+}
+
+#[test]
+#[ignore = "suite flux"]
+fn a_suspend_that_a_parent_declares_is_reported_and_never_changed() {
+    let folder = Folder::committed(&SUITE, Options::default());
+    let mut child = KUSTOMIZATION.object(NAMESPACE, &folder.name, kustomization(&folder, PATH));
+    child["spec"]["suspend"] = json!(false);
+    {
+        let (clone, text) = (folder.colleague.lock().unwrap(), child.to_string());
+        clone.write("cluster/shop.yaml", &text).unwrap();
+        clone.commit("Add the Kustomization").unwrap();
+        clone.push().unwrap();
+    }
+    create_source(&folder);
+    let (client, parent) = (&SUITE.client, format!("{}-parent", folder.name));
+    let fields = kustomization(&folder, "cluster");
+    client.create(KUSTOMIZATION, NAMESPACE, &parent, fields);
+    folder.wait_applied();
+
+    folder.create_claim(&folder.name);
+    folder.mirror();
+    let (claim, reason) = (folder.claim_path(), "SuspendOwnedElsewhere");
+    let found = folder.wait_condition(&claim, "Configured", "False", reason);
+    assert!(
+        found["message"]
+            .to_string()
+            .contains("kustomize-controller")
+    );
+    folder.wait_condition(&folder.target_path(), "ApplierClaimReady", "False", reason);
+
+    let parent = KUSTOMIZATION.path(NAMESPACE, &parent);
+    client.request(&parent, REQUESTED_AT);
+    folder.wait("the parent to apply again", || {
+        ensure!(client.get(&parent)?["status"]["lastHandledReconcileAt"].is_string());
+        Ok(())
+    });
+    client.request(&claim, "reconcile.configbutler.ai/requestedAt");
+    folder.stay_quiet();
+    let child = folder.applier();
+    assert_eq!(child["metadata"]["generation"], 1);
+    assert_eq!(held_by(&child), None);
+}

@@ -1,0 +1,38 @@
+//! A network namespace with only a loopback interface, for programs that insist on listening on every interface.
+
+use std::env;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use anyhow::{Context, Result};
+use toolchain::machine;
+
+/// Set in the environment of a process that [`isolate`] has started.
+const ISOLATED: &str = "TESTKIT_NETWORK_ISOLATED";
+
+/// Starts this process again, with the same arguments, in a new network namespace. Returns `Ok` only inside it.
+///
+/// The tests start over, so call it before anything else, and download whatever they need first.
+pub fn isolate() -> Result<()> {
+    if is_isolated() {
+        return Ok(());
+    }
+    let ip = machine::install("ip", "iproute2")?;
+    let mut command = Command::new(machine::install("unshare", "util-linux")?);
+    if !rustix::process::geteuid().is_root() {
+        command.arg("--map-root-user");
+    }
+    let error = command
+        .args(["--net", "sh", "-c", r#""$0" link set lo up && exec "$@""#])
+        .arg(ip)
+        .arg(env::current_exe()?)
+        .args(env::args_os().skip(1))
+        .env(ISOLATED, "1")
+        .exec();
+    Err(error).context("cannot restart the tests in a network namespace")
+}
+
+/// Returns whether this process runs in the namespace.
+pub fn is_isolated() -> bool {
+    env::var_os(ISOLATED).is_some()
+}
