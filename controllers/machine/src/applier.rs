@@ -160,7 +160,7 @@ pub struct SnapshotBase {
     pub commit: Option<CommitId>,
     /// Fields that users changed since then. They are written even if they have their old values again.
     pub edited: Vec<(ResourceId, FieldPath)>,
-    /// Edited fields that an apply has reverted. They stay as Git has them.
+    /// Edited fields that an apply may have reverted. They are not removed from Git.
     pub overwritten: Vec<(ResourceId, FieldPath)>,
     /// Known leftovers, which are not written.
     pub leftovers: Vec<Leftover>,

@@ -1,5 +1,6 @@
 //! The machine against a remote that is a few lines of data, under a clock moved by hand.
 
+mod applies;
 mod refused_folder;
 mod saves;
 

@@ -536,3 +536,30 @@ fn a_wildcard_leaves_out_an_untouched_default_account_and_claims_of_stateful_set
         );
     }
 }
+
+#[test]
+fn the_hold_on_an_applier_is_not_mirrored_and_a_users_suspension_is() {
+    let suspended_by = |manager: &str| {
+        let object = json!({
+            "metadata": {
+                "name": "apps", "namespace": "flux-system",
+                "annotations": {"configbutler.ai/held-by": "{}"},
+                "managedFields": [{"manager": manager, "fieldsV1": {"f:spec": {"f:suspend": {}}}}],
+            },
+            "spec": {"path": "apps", "suspend": true},
+        });
+        value(&live(
+            "kustomize.toolkit.fluxcd.io",
+            "kustomizations",
+            "Kustomization",
+            object,
+        ))
+    };
+    let held = suspended_by("gitops-reverser");
+    assert_eq!(held["spec"], json!({"path": "apps"}));
+    assert_eq!(
+        held["metadata"],
+        json!({"name": "apps", "namespace": "flux-system"})
+    );
+    assert_eq!(suspended_by("kubectl-patch")["spec"]["suspend"], true);
+}

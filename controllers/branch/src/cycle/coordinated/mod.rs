@@ -6,12 +6,17 @@
 mod history;
 mod snapshot;
 
-use model::{CommitId, Files, FolderPath, ResourceId};
+use manifests::Policy;
+use manifests::plan::RenderedFolder;
+use model::{CommitId, FileTree, Files, FolderPath, ReadError, ResourceId};
 
-use super::CycleError;
-use super::cycle_error::{from_store, store_is_closed};
+use super::cycle_error::{from_read, from_remote, from_store, store_is_closed};
 use super::git_context::GitContext;
 use super::order::Cycle;
+use super::{CycleError, Unanswered};
+
+/// How many commits since the base commit are read.
+const MAX_COMMITS: usize = 1000;
 
 impl Cycle<'_> {
     /// Returns the files of a commit, which is fetched if the store lacks it. Returns `None` if the server does not
@@ -31,9 +36,7 @@ impl Cycle<'_> {
         let has = store.has(commit).map_err(|error| from_store(&error))?;
         if !has && let Err(error) = remote.fetch(store, commit, None) {
             // An outage must not pass for a commit that is gone.
-            remote
-                .ls_remote()
-                .map_err(|error| super::cycle_error::from_remote(&error))?;
+            remote.ls_remote().map_err(|error| from_remote(&error))?;
             if remote.fetch(store, commit, None).is_err() {
                 tracing::warn!(branch = %identity.key, %commit, %error, "cannot fetch an applied commit");
                 return Ok(None);
@@ -43,6 +46,59 @@ impl Cycle<'_> {
             .snapshot(commit, folder)
             .ok()
             .map(|snapshot| snapshot.files))
+    }
+
+    /// Reads the folder at a commit. Returns `None` if the commit is gone or the folder is refused there.
+    fn read_at<T>(
+        &mut self,
+        commit: &CommitId,
+        policy: &Policy,
+        read: impl FnOnce(&mut RenderedFolder<'_>) -> Result<T, ReadError>,
+    ) -> Result<Option<T>, CycleError> {
+        let Some(files) = self.files_at(commit, &policy.folder)? else {
+            return Ok(None);
+        };
+        let GitContext {
+            store,
+            earlier_folders,
+            ..
+        } = &mut *self.git;
+        let tree = FileTree {
+            files: &files,
+            contents: store.as_ref().ok_or_else(store_is_closed)?,
+        };
+        let folder = RenderedFolder::read(earlier_folders.known(&policy.folder), tree, policy);
+        let read = folder.and_then(|folder| folder.map(|mut folder| read(&mut folder)).transpose());
+        read.map_err(|error| from_read(&error))
+    }
+
+    fn tip(&self) -> Option<CommitId> {
+        self.git.base_commit.as_ref()?.tip.clone()
+    }
+
+    /// Returns whether the tip contains a commit, fetching missing history as needed.
+    fn is_on_branch(&mut self, commit: &CommitId) -> Result<bool, CycleError> {
+        let Some(tip) = self.tip() else {
+            return Ok(false);
+        };
+        let sought = Unanswered {
+            commit: commit.clone(),
+            on: None,
+            through: None,
+        };
+        Ok(tip == *commit || self.history_holds(&tip, &sought)?)
+    }
+
+    /// Returns the commits after `base`, or none if a forced push has dropped it.
+    fn commits_since(&mut self, base: &CommitId) -> Result<Vec<CommitId>, CycleError> {
+        let (true, Some(tip)) = (self.is_on_branch(base)?, self.tip()) else {
+            return Ok(Vec::new());
+        };
+        let history = self
+            .git
+            .opened_store()?
+            .history_between(&tip, Some(base), MAX_COMMITS);
+        Ok(history.map_err(|error| from_store(&error))?.commits)
     }
 
     /// Returns those of the objects that have a document or are built in the folder as it was last planned.

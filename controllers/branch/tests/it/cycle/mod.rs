@@ -6,6 +6,7 @@
     reason = "a test and its helpers report a failure by panicking"
 )]
 
+mod coordinated;
 mod keep;
 mod others;
 mod saves;

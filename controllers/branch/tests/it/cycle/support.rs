@@ -112,6 +112,12 @@ impl Server {
             .insert(request.branch.clone(), request.new.clone());
     }
 
+    pub(crate) fn has_file(&mut self, path: &str) -> bool {
+        let tip = self.branches[&main()].clone();
+        let snapshot = self.store.snapshot(&tip, &FolderPath::root()).unwrap();
+        snapshot.files.get(&RepoPath::new(path).unwrap()).is_some()
+    }
+
     pub(crate) fn file(&mut self, path: &str) -> String {
         let tip = self.branches[&main()].clone();
         let snapshot = self.store.snapshot(&tip, &FolderPath::root()).unwrap();

@@ -329,6 +329,21 @@ impl Applier {
         let fences = fences.into_iter();
         let fences = fences
             .filter_map(|(target, collection, at)| Some(((target, collection), at.parse().ok()?)));
+        // An operation that applied an older commit, whole or in part, took the cluster back.
+        let position = |commit: &CommitId| tips.position(commit);
+        let oldest = facts
+            .attempted
+            .iter()
+            .filter(|commit| position(commit).is_some())
+            .min_by_key(|commit| position(commit));
+        if let Some(oldest) =
+            oldest.filter(|oldest| position(oldest) < self.base.as_ref().and_then(position))
+        {
+            (self.base, self.next_base) = (Some(oldest.clone()), None);
+        }
+        if !self.edits.is_empty() {
+            self.exposed_until = now.monotonic + super::events::UNFENCED;
+        }
         self.windows.push_back(Window {
             facts,
             fences: fences.collect(),
@@ -343,8 +358,12 @@ impl Applier {
             // Somebody else's operation may have applied any commit, also an older one.
             self.is_unverified = true;
             self.due.add(Reasons::CONVERGE);
-            if let Ok(applied) = &result {
-                self.move_base(now, &applied.commit, targets);
+            match &result {
+                Ok(applied) if position(&applied.commit).is_some() => {
+                    self.move_base(now, &applied.commit, targets)
+                }
+                Ok(applied) => (self.base, self.next_base) = (Some(applied.commit.clone()), None),
+                Err(_) => {}
             }
             return;
         };

@@ -20,8 +20,8 @@ use crate::state::{BranchState, Targets};
 const WAIT: Millis = 5_000;
 /// How long after the start a removal waits for the dispatcher, which may find an operation in flight.
 const START_WAIT: Millis = 30_000;
-/// How long a window without a fence stays open.
-const UNFENCED: Millis = 60_000;
+/// How late a watch is assumed to be at most, where no fence tells.
+pub(super) const UNFENCED: Millis = 60_000;
 
 /// A change or snapshot that waits.
 #[derive(Debug, Clone)]
@@ -125,7 +125,7 @@ impl BranchState {
             self.release_parked(now, None);
         } else {
             let writer = delivery.writer;
-            self.take_classified(now, accepted, writer);
+            self.take_classified(now, accepted, writer, is_recovered);
         }
         None
     }
@@ -154,15 +154,42 @@ impl BranchState {
         let released: Vec<_> = appliers
             .flat_map(|applier| applier.unpark(step, leaving, is_stopping))
             .collect();
-        for (item, writer) in released {
-            match item {
-                Item::Change(accepted) => self.take_classified(now, accepted, writer),
+        for (parked, writer) in released {
+            match parked.item {
+                Item::Change(accepted) => {
+                    // The journal does not show whether an apply overwrote the object between two of its changes.
+                    if parked.is_recovered {
+                        self.close_window_of(
+                            now,
+                            &accepted.delivery.target,
+                            accepted.delivery.object_id(),
+                        );
+                    }
+                    self.take_classified(now, accepted, writer, parked.is_recovered);
+                }
                 Item::Snapshot(snapshot) => self.queue_snapshot(now, snapshot),
             }
         }
     }
 
-    fn take_classified(&mut self, now: Now, accepted: Accepted, writer: Writer) {
+    /// Closes the commit window if it contains the object, so that a later state cannot replace the one that it has.
+    fn close_window_of(&mut self, now: Now, target: &TargetKey, id: &ResourceId) {
+        if self
+            .window
+            .as_ref()
+            .is_some_and(|window| window.contains(target, id))
+        {
+            self.close_window(now);
+        }
+    }
+
+    fn take_classified(
+        &mut self,
+        now: Now,
+        accepted: Accepted,
+        writer: Writer,
+        is_recovered: bool,
+    ) {
         let delivery = &accepted.delivery;
         let key = (delivery.target.clone(), delivery.object_id().clone());
         let fields = fields_of(&delivery.change);
@@ -185,6 +212,12 @@ impl BranchState {
             self.settle(Numbers::one(accepted.number), Settlement::Unneeded);
             return self.withhold(now, &key, &fields);
         }
+        let step = self.applies.now.monotonic;
+        if let Some(applier) = self.applies.of_target(&key.0)
+            && applier.window_of(delivery, step).is_some()
+        {
+            applier.exposed_until = step + UNFENCED;
+        }
         // The window that takes the change gets this number or a later one, and a flush closes it first.
         let is_taken = self.write_change(now, accepted);
         let write = crate::state::WriteId(self.next_id.0 - u64::from(self.window.is_none()));
@@ -194,7 +227,8 @@ impl BranchState {
             edits.extend(fields.into_iter().map(|field| Edit {
                 field,
                 write,
-                is_overwritten: false,
+                // The journal does not keep the applier's writes.
+                is_overwritten: is_recovered,
             }));
         }
     }
@@ -218,14 +252,7 @@ impl BranchState {
             if let Phase::Flushing { .. } = applier.phase {
                 applier.cancel_attempt();
             }
-            // A later edit of the object must not replace the one that was overwritten in the same commit window.
-            if self
-                .window
-                .as_ref()
-                .is_some_and(|window| window.contains(&key.0, &key.1))
-            {
-                self.close_window(now);
-            }
+            self.close_window_of(now, &key.0, &key.1);
         } else {
             applier.counts.echoes += 1;
         }
@@ -258,7 +285,7 @@ impl Applier {
         now: Millis,
         leaving: Option<&TargetKey>,
         is_stopping: bool,
-    ) -> Vec<(Item, Writer)> {
+    ) -> Vec<(Parked, Writer)> {
         let mut rest = std::mem::take(&mut self.parked);
         let mut released = Vec::new();
         let mut waiting_objects: BTreeSet<(TargetKey, ResourceId)> = BTreeSet::new();
@@ -284,7 +311,7 @@ impl Applier {
             };
             // Without an answer, keeping a document is the smaller harm.
             match writer.or(is_leaving.then_some(Writer::Applier)) {
-                Some(writer) => released.push((parked.item, writer)),
+                Some(writer) => released.push((parked, writer)),
                 None => {
                     match object {
                         Some(object) => waiting_objects.insert(object),

@@ -84,6 +84,8 @@ struct Applier {
     base: Option<CommitId>,
     /// Whether the cluster may be behind for a cause that no reason names: a start, or somebody else's operation.
     is_unverified: bool,
+    /// Until when the watch may still report that the last apply overwrote an edit. The base stays meanwhile.
+    exposed_until: Millis,
     /// An applied commit that becomes the base once its leftovers are known.
     next_base: Option<NextBase>,
     /// Collections whose last snapshot was compared with an older commit.
@@ -209,6 +211,7 @@ struct Edit {
     field: FieldPath,
     /// No later than the write that publishes it.
     write: WriteId,
+    /// Whether an apply has reverted it, or may have before this process started.
     is_overwritten: bool,
 }
 
@@ -266,6 +269,7 @@ impl Applies {
                 applier.unused_since.map(|since| since + LINGER),
                 applier.retry.as_ref().map(|retry| retry.at),
                 applier.catch_up_at(),
+                Some(applier.exposed_until),
                 applier.next_base.as_ref().map(|next| next.give_up_at),
                 applier
                     .due_since

@@ -135,7 +135,8 @@ impl BranchState {
         if let Some(next) = applier.next_base.take_if(is_known) {
             applier.base = Some(next.commit);
         }
-        let is_held = matches!(applier.control, Control::Held { .. });
+        let is_held = matches!(applier.control, Control::Held { .. })
+            && applier.exposed_until <= now.monotonic;
         if is_held
             && !applier.is_git_ahead()
             && applier.next_base.is_none()

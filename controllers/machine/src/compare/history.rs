@@ -1,0 +1,83 @@
+//! What applying a commit removes from the cluster.
+
+use manifests::plan::RenderedFolder;
+use model::{Change, Delivery, ReadError, ResourceId};
+use serde_json::Value;
+
+/// Returns whether applying the folder removes what the change removed.
+///
+/// # Errors
+/// Fails if file content cannot be read.
+pub fn explains_removal(
+    folder: &mut RenderedFolder<'_>,
+    delivery: &Delivery,
+) -> Result<bool, ReadError> {
+    let rendered = folder.value(delivery.object_id())?;
+    Ok(rendered.is_none_or(|rendered| explains(&rendered, delivery)))
+}
+
+/// Returns the objects that `new` lacks, or may lack fields of.
+///
+/// # Errors
+/// Fails if file content cannot be read.
+pub fn reduced_objects(
+    old: &mut RenderedFolder<'_>,
+    new: &mut RenderedFolder<'_>,
+) -> Result<Vec<ResourceId>, ReadError> {
+    let mut reduced = Vec::new();
+    for id in old.objects() {
+        if old.has_same_document(new, &id) {
+            continue;
+        }
+        let values = old.value(&id)?.zip(new.value(&id)?);
+        if values.is_none_or(|(old, new)| lacks_some(&old, &new)) {
+            reduced.push(id);
+        }
+    }
+    Ok(reduced)
+}
+
+/// Returns whether applying a rendered object has the effect of the change: it leaves the selection, or loses fields.
+fn explains(rendered: &Value, delivery: &Delivery) -> bool {
+    match &delivery.change {
+        Change::Remove { .. } => {
+            let labels = &rendered["metadata"]["labels"];
+            !delivery
+                .collection
+                .selector
+                .matches(|key| labels[key].as_str())
+        }
+        Change::Upsert { object, .. } => {
+            let live = object.value_with_withheld();
+            let rendered = manifests::plan::as_stored(rendered, object.served());
+            let mut changed = object.changed_fields().unwrap_or_default().iter();
+            changed.all(|field| match field.get(&live) {
+                None => field.get(&rendered).is_none(),
+                // The lists of a sensitive object count as single values.
+                Some(Value::Array(items)) if object.is_sensitive() => {
+                    field.get(&rendered).and_then(Value::as_array).map(Vec::len)
+                        == Some(items.len())
+                }
+                Some(_) => true,
+            })
+        }
+    }
+}
+
+/// Returns whether `new` may lack something that `old` has. Without the keys of lists, an item that moved counts too.
+fn lacks_some(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => old
+            .iter()
+            .any(|(key, old)| new.get(key).is_none_or(|new| lacks_some(old, new))),
+        (Value::Array(old), Value::Array(new)) => {
+            let is_replaced = |(old, new): (&Value, &Value)| match old.get("name") {
+                Some(name) => new.get("name") != Some(name) || lacks_some(old, new),
+                None => old != new,
+            };
+            new.len() < old.len() || old.iter().zip(new).any(is_replaced)
+        }
+        (Value::Object(_) | Value::Array(_), _) => true,
+        _ => false,
+    }
+}

@@ -1,0 +1,10 @@
+//! Comparisons of a coordinated folder across commits. The Git job reads the commits and calls these.
+//!
+//! [`Reduction`] reduces a snapshot to what users changed; the functions answer the
+//! [`HistoryQueries`](crate::applier::HistoryQueries).
+
+mod history;
+mod snapshot;
+
+pub use history::{explains_removal, reduced_objects};
+pub use snapshot::Reduction;

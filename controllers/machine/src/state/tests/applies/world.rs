@@ -1,0 +1,332 @@
+//! The state machine between a cluster, a branch, an applier and its dispatcher, each moved one step at a time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use board::{ApplierView, ApplyPhase, ApplyReason};
+use model::{Applier, ApplierKind, Author, ClaimKey, Delivery, Millis, Now, Snapshot};
+
+use super::super::{collection, config, target};
+use super::cluster::{Cluster, Objects, served};
+use super::git::{Git, id, index};
+use crate::applier::{AppliedRevision, ApplierReport, Coordination, OperationFacts, RecordedState};
+use crate::cycle::CycleRequest;
+use crate::effect::Effect;
+use crate::journal::{DeliveryNumber, RecoveredDelivery};
+use crate::message::{Accepted, BranchMessage, Event};
+use crate::state::BranchState;
+
+pub(super) struct Operation {
+    commit: usize,
+    /// The objects that it has not applied or pruned yet.
+    left: Vec<String>,
+}
+
+pub(super) struct World {
+    pub(super) state: BranchState,
+    now: Now,
+    pub(super) cluster: Cluster,
+    pub(super) git: Git,
+    running: Option<CycleRequest>,
+    pub(super) operation: Option<Operation>,
+    takes_over: bool,
+    /// The claim's status.
+    status: RecordedState,
+    journal: BTreeMap<DeliveryNumber, RecoveredDelivery>,
+    accepted: DeliveryNumber,
+    /// What was accepted and not parked when the last flush began.
+    to_flush: BTreeSet<DeliveryNumber>,
+    /// The reason of each apply that was started.
+    pub(super) applies: Vec<ApplyReason>,
+}
+
+fn claim() -> ClaimKey {
+    let key = target("apps");
+    ClaimKey {
+        kind: ApplierKind::Flux,
+        namespace: key.namespace,
+        name: key.name,
+    }
+}
+
+impl World {
+    /// Starts with these objects in Git and applied, and the claim in control.
+    pub(super) fn new(objects: &Objects, takes_over: bool) -> Self {
+        let mut world = Self {
+            state: super::super::World::new_state(),
+            now: Now {
+                monotonic: 1_000,
+                wall: 1_000,
+            },
+            cluster: Cluster::default(),
+            git: Git(Vec::new()),
+            running: None,
+            operation: None,
+            takes_over,
+            status: RecordedState::default(),
+            journal: BTreeMap::new(),
+            accepted: DeliveryNumber::default(),
+            to_flush: BTreeSet::new(),
+            applies: Vec::new(),
+        };
+        for (name, data) in objects {
+            world.git.push(name, Some(data));
+            world.cluster.apply(name, Some(data), false);
+        }
+        world.start();
+        world.settle();
+        world.record_status();
+        world
+    }
+
+    pub(super) fn view(&self) -> ApplierView {
+        self.state
+            .view()
+            .appliers
+            .remove(&claim())
+            .unwrap_or_default()
+    }
+
+    /// Starts a new branch writer from the journal and the claim's status.
+    pub(super) fn start(&mut self) {
+        (self.state, self.running) = (super::super::World::new_state(), None);
+        self.to_flush.clear();
+        self.feed(Event::Recovered {
+            deliveries: self.journal.values().cloned().collect(),
+            sent: Vec::new(),
+            saves: Vec::new(),
+        });
+        let mut message = config("a");
+        if let BranchMessage::ConfigureTarget(config) = &mut message {
+            config.coordination = Some(Coordination {
+                claim: claim(),
+                applier: Applier::parse("Kustomization/flux-system/apps").unwrap(),
+                reapply_on_refusal: false,
+                catch_up_after: Some(60_000),
+                recorded: self.status.clone(),
+            });
+        }
+        self.send(message);
+        self.list();
+        if self.operation.is_some() {
+            self.report(ApplierReport::Discovered);
+        }
+        self.report(ApplierReport::InControl { held_by: None });
+    }
+
+    pub(super) fn send(&mut self, message: BranchMessage) {
+        let arrived = self.now;
+        self.feed(Event::Received { arrived, message });
+    }
+
+    pub(super) fn report(&mut self, report: ApplierReport) {
+        self.send(BranchMessage::Applier(claim(), report));
+    }
+
+    fn feed(&mut self, event: Event) {
+        let was_idle = matches!(
+            self.view().phase,
+            ApplyPhase::Idle | ApplyPhase::Classifying
+        );
+        let mut is_permit_requested = false;
+        for effect in self.state.step(self.now, event) {
+            match effect {
+                Effect::RequestPermit => is_permit_requested = true,
+                Effect::RunCycle(request) => self.running = Some(*request),
+                Effect::Settle(settled) => {
+                    for number in settled.iter().flat_map(|settled| settled.numbers.iter()) {
+                        assert!(
+                            self.journal.remove(&number).is_some(),
+                            "{number:?} is settled twice"
+                        );
+                    }
+                }
+                Effect::Announce(_) | Effect::Dropped(_) | Effect::Stopped { .. } => {}
+            }
+        }
+        if was_idle
+            && matches!(
+                self.view().phase,
+                ApplyPhase::Flushing | ApplyPhase::Preparing { .. }
+            )
+        {
+            self.to_flush = self.journal.keys().copied().collect();
+        }
+        if is_permit_requested {
+            self.feed(Event::PermitGranted);
+        }
+    }
+
+    pub(super) fn pass(&mut self, millis: Millis) {
+        let until = self.now.after(millis);
+        while let Some(at) = self
+            .state
+            .next_deadline()
+            .filter(|at| *at < until.monotonic)
+        {
+            self.now = self.now.after(at.saturating_sub(self.now.monotonic).max(1));
+            self.feed(Event::Deadline);
+        }
+        self.now = until;
+        self.cluster.second = self.now.monotonic / 1_000;
+        self.feed(Event::Deadline);
+    }
+
+    /// Delivers one watch event.
+    pub(super) fn watch(&mut self) {
+        let Some((change, writer)) = self.cluster.next_change() else {
+            return;
+        };
+        self.accepted = self.accepted.next();
+        let (number, author) = (self.accepted, Author::Operator);
+        let delivery = Delivery {
+            target: target("a"),
+            collection: collection(),
+            change,
+            author,
+            writer,
+        };
+        let journaled = RecoveredDelivery {
+            number,
+            folder: None,
+            arrived: self.now.wall,
+            delivery: delivery.clone(),
+        };
+        self.journal.insert(number, journaled);
+        self.send(BranchMessage::Deliver(Box::new(Accepted {
+            number,
+            delivery,
+        })));
+    }
+
+    pub(super) fn watch_all(&mut self) {
+        while self.cluster.has_events() {
+            self.watch();
+        }
+    }
+
+    /// Delivers a snapshot.
+    pub(super) fn list(&mut self) {
+        let snapshot = Snapshot {
+            target: target("a"),
+            collection: collection(),
+            served: served(),
+            objects: self.cluster.list(),
+            protected: Vec::new(),
+            resource_version: self.cluster.version.to_string(),
+        };
+        self.send(BranchMessage::Snapshot(Box::new(snapshot)));
+    }
+
+    pub(super) fn end_cycle(&mut self) {
+        if let Some(request) = self.running.take() {
+            let outcome = self.git.cycle(&request);
+            self.feed(Event::CycleDone(Box::new(outcome)));
+        }
+    }
+
+    pub(super) fn record_status(&mut self) {
+        let view = self.view();
+        self.status.base_commit = view.base_commit;
+        self.status.repair_pending = view.repair_pending;
+        self.status.leftovers = view.leftovers;
+    }
+
+    /// Does the dispatcher's next step. Like Flux's source, it offers the newest commit of the branch.
+    pub(super) fn dispatch(&mut self) {
+        let view = self.view();
+        self.report(ApplierReport::Read(view.read_request));
+        let ApplyPhase::Preparing {
+            attempt, reason, ..
+        } = view.phase
+        else {
+            return;
+        };
+        assert!(self.operation.is_none(), "two operations at once");
+        let commit = self.git.tip();
+        self.report(ApplierReport::Confirm {
+            attempt,
+            commit: id(commit),
+        });
+        while matches!(self.view().phase, ApplyPhase::Preparing { attempt: it, .. } if it == attempt)
+        {
+            self.end_cycle();
+        }
+        if self.view().phase
+            == (ApplyPhase::Applying {
+                attempt: Some(attempt),
+            })
+        {
+            let unflushed = self
+                .to_flush
+                .iter()
+                .find(|number| self.journal.contains_key(number));
+            assert_eq!(unflushed, None, "an apply before its flush");
+            self.applies.push(reason);
+            self.begin(commit);
+        }
+    }
+
+    /// Records an operation and starts it.
+    pub(super) fn begin(&mut self, commit: usize) {
+        (self.status.applied, self.status.attempted) = (None, vec![id(commit)]);
+        let mut names = self.git.objects(commit);
+        names.extend(self.cluster.state());
+        let left = names.into_keys().rev().collect();
+        self.operation = Some(Operation { commit, left });
+    }
+
+    /// Applies the next object, or completes the operation.
+    pub(super) fn apply(&mut self) {
+        let Some(operation) = &mut self.operation else {
+            return;
+        };
+        let commit = id(operation.commit);
+        match operation.left.pop() {
+            Some(name) => {
+                let objects = self.git.objects(index(&commit));
+                self.cluster
+                    .apply(&name, objects.get(&name), self.takes_over);
+            }
+            None => self.complete(Ok(AppliedRevision {
+                revision: format!("main@sha1:{commit}"),
+                commit,
+            })),
+        }
+    }
+
+    pub(super) fn complete(&mut self, result: Result<AppliedRevision, String>) {
+        let Some(operation) = self.operation.take() else {
+            return;
+        };
+        self.status.applied = result.as_ref().ok().map(|applied| applied.commit.clone());
+        self.report(ApplierReport::Completed {
+            result,
+            facts: OperationFacts {
+                attempted: vec![id(operation.commit)],
+                force: false,
+            },
+            fences: vec![(target("a"), collection(), self.cluster.version.to_string())],
+        });
+    }
+
+    /// Lets everything run for ten minutes without anybody's edit or push.
+    pub(super) fn settle(&mut self) {
+        self.send(BranchMessage::PushNotice);
+        for _ in 0..30 {
+            self.watch_all();
+            self.end_cycle();
+            if !self.state.view().targets[&target("a")]
+                .resync_needed
+                .is_empty()
+            {
+                self.list();
+                self.end_cycle();
+            }
+            self.dispatch();
+            while self.operation.is_some() {
+                self.apply();
+            }
+            self.pass(20_000);
+        }
+    }
+}
