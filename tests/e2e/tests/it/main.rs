@@ -15,6 +15,7 @@ mod documents;
 mod plan;
 mod rng;
 
+mod appliers;
 mod attribution;
 mod audit;
 mod bursts;
@@ -49,6 +50,7 @@ mod ssh;
 mod status;
 mod stored_formats;
 mod suite_image;
+mod tutorial;
 mod unreachable_api;
 mod verbs;
 mod views;
