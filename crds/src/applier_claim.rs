@@ -1,4 +1,4 @@
-//! The status that FluxClaim and ArgoCDClaim share: the operation requested from the applier.
+//! The status that FluxClaim and ArgoCDClaim share: the operation requested from the applier, and its leftovers.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::core::Rule;
@@ -39,12 +39,29 @@ pub struct Operation {
     /// The revision that the applier reports as applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_revision: Option<String>,
+    /// Why the apply failed, or what the applier reports while it is unresolved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
     /// When the apply was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_at: Option<Time>,
     /// When the apply was observed to be complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
+}
+
+/// An object or field that Git no longer has and that the apply did not remove from the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Leftover {
+    /// The type, namespace and name of the object.
+    pub object: String,
+    /// The field. Absent if the whole object is left over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub field: Option<String>,
+    /// The field manager that keeps it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub manager: Option<String>,
 }
 
 words! {

@@ -5,7 +5,7 @@ use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::applier_claim::{Operation, catch_up_bounds};
+use crate::applier_claim::{Leftover, Operation, catch_up_bounds};
 use crate::columns::Column;
 use crate::conditions::ConditionType;
 use crate::duration::GoDuration;
@@ -37,7 +37,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     namespaced,
     status = "ArgoCDClaimStatus",
     derive = "PartialEq",
-    doc = "ArgoCDClaim is reserved for controlling when an Argo CD Application syncs. It has no controller yet."
+    doc = "ArgoCDClaim keeps the automated sync of an Argo CD Application off and requests each sync, so that it can share a folder with GitTargets."
 )]
 #[serde(rename_all = "camelCase")]
 pub struct ArgoCDClaimSpec {
@@ -74,6 +74,13 @@ pub struct ArgoCDClaimStatus {
     /// Whether a sync overwrote a newer edit, so that the cluster has the older value until it is repaired.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair_pending: Option<bool>,
+    /// The last commit that the cluster was known to match. After a restart, only live differences from it count as
+    /// edits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base_commit: Option<String>,
+    /// Objects and fields that Git no longer has and that are still in the cluster. At most 64 are listed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leftovers: Option<Vec<Leftover>>,
     /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,

@@ -66,7 +66,8 @@ pub struct CommitRequestSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Resolve"))]
     pub when_nothing_to_commit: Option<WhenNothingToCommit>,
-    /// When to ask the applier to apply the commit. It needs an applier claim, which is not implemented yet.
+    /// When to ask the applier of the GitTarget to apply the commit. AfterPush asks at once, and reports the result
+    /// in the Applied condition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "AsDefinedOnClaim"))]
     pub catch_up: Option<CatchUp>,

@@ -38,7 +38,7 @@ words! {
         RenderMatchesLive = "RenderMatchesLive",
         /// The folder has at most one render root.
         LayoutResolved = "LayoutResolved",
-        /// The applier claim is ready. Unknown until claims are implemented.
+        /// The applier claim is Ready, and its applier applies this repository and branch. Only with applierClaimRef.
         ApplierClaimReady = "ApplierClaimReady",
         /// The rule selects types that can be watched.
         ResourcesResolved = "ResourcesResolved",

@@ -8,8 +8,8 @@ use crate::conditions::ConditionType;
 /// The parts of a page that are not in the schema.
 struct Page {
     example: &'static str,
-    /// The conditions besides the three that every reconciled kind has; `None` for a kind without a controller.
-    conditions: Option<&'static [ConditionType]>,
+    /// The conditions besides the three that every kind has.
+    conditions: &'static [ConditionType],
     /// Related pages in `docs`, without the extension.
     see_also: &'static [&'static str],
 }
@@ -30,42 +30,50 @@ fn page(kind: &str) -> Page {
     match kind {
         "GitProvider" => page(
             include_str!("../samples/gitprovider.yaml"),
-            Some(&[]),
+            &[],
             &["credentials", "commit-signing", "security"],
         ),
-        "GitBranch" => page(include_str!("../samples/gitbranch.yaml"), Some(&[C::JournalWritten]), &["security"]),
+        "GitBranch" => page(include_str!("../samples/gitbranch.yaml"), &[C::JournalWritten], &["security"]),
         "KubeProvider" => page(
             include_str!("../samples/kubeprovider.yaml"),
-            Some(&[C::Validated, C::AuditFactsReceived, C::CommitRequestsServed]),
+            &[C::Validated, C::AuditFactsReceived, C::CommitRequestsServed],
             &["attribution", "security"],
         ),
         "GitTarget" => page(
             include_str!("../samples/gittarget.yaml"),
-            Some(&[
+            &[
                 C::Validated, C::EncryptionConfigured, C::GitBranchReady, C::KubeProviderReady,
                 C::SourceClusterReachable, C::GitPathAccepted, C::LayoutResolved, C::StreamsRunning,
                 C::RenderMatchesLive, C::ApplierClaimReady,
-            ]),
+            ],
             &["placement", "kustomize", "encryption", "commit-messages"],
         ),
         "WatchRule" => page(
             include_str!("../samples/watchrule.yaml"),
-            Some(&[C::GitTargetReady, C::SourceNamespaceAuthorized, C::ResourcesResolved, C::StreamsRunning]),
+            &[C::GitTargetReady, C::SourceNamespaceAuthorized, C::ResourcesResolved, C::StreamsRunning],
             &["content", "security"],
         ),
         "ClusterWatchRule" => page(
             include_str!("../samples/clusterwatchrule.yaml"),
-            Some(&[C::GitTargetReady, C::ResourcesResolved, C::StreamsRunning]),
+            &[C::GitTargetReady, C::ResourcesResolved, C::StreamsRunning],
             &["content", "security"],
         ),
-        "GitReceiver" => page(include_str!("../samples/gitreceiver.yaml"), Some(&[]), &["push-receiver"]),
+        "GitReceiver" => page(include_str!("../samples/gitreceiver.yaml"), &[], &["push-receiver"]),
         "CommitRequest" => page(
             include_str!("../samples/commitrequest.yaml"),
-            Some(&[C::Pushed, C::Applied]),
+            &[C::Pushed, C::Applied],
             &["commit-requests", "commit-messages"],
         ),
-        "FluxClaim" => page(include_str!("../samples/fluxclaim.yaml"), None, &["limits"]),
-        "ArgoCDClaim" => page(include_str!("../samples/argocdclaim.yaml"), None, &["limits"]),
+        "FluxClaim" => page(
+            include_str!("../samples/fluxclaim.yaml"),
+            &[C::Configured, C::InControl],
+            &["flux", "applier-claims"],
+        ),
+        "ArgoCDClaim" => page(
+            include_str!("../samples/argocdclaim.yaml"),
+            &[C::Configured, C::InControl],
+            &["argocd", "applier-claims"],
+        ),
         _ => unreachable!("{kind} needs a reference page"),
     }
 }
@@ -101,17 +109,15 @@ fn render(kind: &Kind) -> String {
         ));
         field_rows(&schema["properties"][part], "", &mut lines);
     }
-    if let Some(conditions) = page.conditions {
-        lines.push("\n## Conditions\n\n| Type | Meaning when True |\n|---|---|".to_owned());
-        let summary = [
-            ConditionType::Ready,
-            ConditionType::Reconciling,
-            ConditionType::Stalled,
-        ];
-        let all = summary.iter().chain(conditions);
-        lines.extend(all.map(|type_| format!("| `{type_}` | {} |", type_.description())));
-        lines.push("\n[Troubleshooting](../troubleshooting.md) explains every reason.".to_owned());
-    }
+    lines.push("\n## Conditions\n\n| Type | Meaning when True |\n|---|---|".to_owned());
+    let summary = [
+        ConditionType::Ready,
+        ConditionType::Reconciling,
+        ConditionType::Stalled,
+    ];
+    let all = summary.iter().chain(page.conditions);
+    lines.extend(all.map(|type_| format!("| `{type_}` | {} |", type_.description())));
+    lines.push("\n[Troubleshooting](../troubleshooting.md) explains every reason.".to_owned());
     lines.join("\n") + "\n"
 }
 

@@ -54,7 +54,7 @@ spec:
     name: v1alpha3
     schema:
       openAPIV3Schema:
-        description: ArgoCDClaim is reserved for controlling when an Argo CD Application syncs. It has no controller yet.
+        description: ArgoCDClaim keeps the automated sync of an Argo CD Application off and requests each sync, so that it can share a folder with GitTargets.
         properties:
           spec:
             description: Desired state of an ArgoCDClaim.
@@ -113,6 +113,9 @@ spec:
           status:
             description: Observed state of an ArgoCDClaim.
             properties:
+              baseCommit:
+                description: The last commit that the cluster was known to match. After a restart, only live differences from it count as edits.
+                type: string
               conditions:
                 description: Current conditions of the object.
                 items:
@@ -163,6 +166,24 @@ spec:
               lastHandledReconcileAt:
                 description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
+              leftovers:
+                description: Objects and fields that Git no longer has and that are still in the cluster. At most 64 are listed.
+                items:
+                  description: An object or field that Git no longer has and that the apply did not remove from the cluster.
+                  properties:
+                    field:
+                      description: The field. Absent if the whole object is left over.
+                      type: string
+                    manager:
+                      description: The field manager that keeps it.
+                      type: string
+                    object:
+                      description: The type, namespace and name of the object.
+                      type: string
+                  required:
+                  - object
+                  type: object
+                type: array
               observedGeneration:
                 description: The metadata.generation that this status reflects.
                 format: int64
@@ -179,6 +200,9 @@ spec:
                   finishedAt:
                     description: When the apply was observed to be complete.
                     format: date-time
+                    type: string
+                  message:
+                    description: Why the apply failed, or what the applier reports while it is unresolved.
                     type: string
                   phase:
                     description: Requested, Running, Settling and Unresolved are in progress; Succeeded and Failed are final.

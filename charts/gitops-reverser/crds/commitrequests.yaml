@@ -47,7 +47,7 @@ spec:
             properties:
               catchUp:
                 default: AsDefinedOnClaim
-                description: 'When to ask the applier to apply the commit. It needs an applier claim, which is not implemented yet. Default: "AsDefinedOnClaim".'
+                description: 'When to ask the applier of the GitTarget to apply the commit. AfterPush asks at once, and reports the result in the Applied condition. Default: "AsDefinedOnClaim".'
                 enum:
                 - AsDefinedOnClaim
                 - AfterPush

@@ -1,1 +1,22 @@
-//! Holds a Flux Kustomization or an Argo CD Application and asks it to apply.
+//! Everything that is sent to Flux and Argo CD.
+//!
+//! `flux`, `argocd` and `hold` are pure: they read an applier's JSON, decide the next step and build patches. [`inspect`]
+//! reads an applier for the claim reconciler. One [`Dispatcher`] per claim does all the writing: it holds the applier,
+//! carries out the applies that the branch writer asks for, and hands the applier back.
+
+mod argocd;
+mod client;
+mod dispatcher;
+mod flux;
+mod hold;
+mod inspection;
+mod metrics;
+mod operation;
+mod source;
+mod status;
+
+pub use dispatcher::{Dispatcher, Event, Goal, Handle, Host, Order, Progress, Stage, Target};
+pub use inspection::{Inspection, Problem, inspect, other_appliers};
+pub use metrics::Metrics;
+pub use source::Source;
+pub use status::ApplyStatus;

@@ -4,20 +4,24 @@ use std::sync::Arc;
 
 use branch::HostLimiter;
 use crds::{
-    ClusterWatchRule, GitBranch, GitProvider, GitReceiver, GitTarget, KubeProvider, WatchRule,
+    ArgoCDClaim, ClusterWatchRule, FluxClaim, GitBranch, GitProvider, GitReceiver, GitTarget,
+    KubeProvider, WatchRule,
 };
 use fleet::FleetHandle;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource, ResourceExt};
-use model::Millis;
+use model::{BranchName, ClaimKey, Millis, RepositoryId, RepositoryUrl};
 
+use crate::applier_claim::claim_of;
+use crate::applier_claim::dispatchers::Dispatchers;
 use crate::claims::ClaimRegistry;
 use crate::events::EventRecorder;
 use crate::failure::Failure;
 use crate::fingerprint_key::FingerprintKeys;
 use crate::git_branch::push_notice::PushNotices;
 use crate::git_receiver::WebhookPaths;
+use crate::kube_provider::KubeClients;
 use crate::place::NamespacedName;
 use crate::routes::Wakes;
 use crate::settings::Settings;
@@ -36,6 +40,8 @@ pub(crate) struct Context {
     pub(crate) webhook_paths: WebhookPaths,
     pub(crate) push_notices: PushNotices,
     pub(crate) request_sources: crate::commit_request::SourceClusters,
+    pub(crate) kube_clients: KubeClients,
+    pub(crate) dispatchers: Dispatchers,
     pub(crate) settings: Settings,
     pub(crate) fingerprint_key: FingerprintKeys,
     pub(crate) clock: Arc<dyn branch::Clock>,
@@ -53,6 +59,8 @@ pub(crate) struct Stores {
     pub(crate) git_targets: Store<GitTarget>,
     pub(crate) watch_rules: Store<WatchRule>,
     pub(crate) cluster_watch_rules: Store<ClusterWatchRule>,
+    pub(crate) flux_claims: Store<FluxClaim>,
+    pub(crate) argocd_claims: Store<ArgoCDClaim>,
     pub(crate) namespaces: Store<Namespace>,
 }
 
@@ -114,6 +122,26 @@ impl Stores {
     pub(crate) fn targets_through(&self, provider: &NamespacedName) -> Vec<Arc<GitTarget>> {
         self.git_targets
             .state_filter(|target| kube_provider_of(target).as_ref() == Some(provider))
+    }
+
+    /// Returns the GitTargets that name an applier claim.
+    pub(crate) fn targets_naming(&self, claim: &ClaimKey) -> Vec<Arc<GitTarget>> {
+        self.git_targets
+            .state_filter(|target| claim_of(target).as_ref() == Some(claim))
+    }
+
+    /// Returns the repository and the branch that a GitBranch writes.
+    pub(crate) fn remote_branch(
+        &self,
+        place: &NamespacedName,
+    ) -> Option<(RepositoryId, BranchName)> {
+        let branch = place.find(&self.git_branches)?;
+        let provider = git_provider_of(&branch)?.find(&self.git_providers)?;
+        let repository = RepositoryUrl::new(&provider.spec.url).ok()?.id();
+        Some((
+            repository,
+            BranchName::new(branch.spec.branch.as_str()).ok()?,
+        ))
     }
 
     /// Returns the WatchRules and ClusterWatchRules that feed a GitTarget, in a stable order.

@@ -23,11 +23,12 @@ const MAX_CONCURRENT_RECONCILES: usize = 16;
 const MIN_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
-/// The name of an object: a [`NamespacedName`], or a plain name for a cluster-scoped kind.
+/// The name of an object: a [`NamespacedName`], a plain name for a cluster-scoped kind, or the key of an applier claim.
 pub(crate) trait Name: Ord + Clone + std::fmt::Display + Send + Sync + 'static {}
 
 impl Name for NamespacedName {}
 impl Name for model::ObjectName {}
+impl Name for model::ClaimKey {}
 
 /// One kind of configuration object.
 pub(crate) trait Kind<N = NamespacedName>: Send + Sync + 'static {

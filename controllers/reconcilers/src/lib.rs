@@ -5,8 +5,8 @@
 //! `watches` defines which other changes trigger a reconcile. Only the fleet writes to Git or mirrors a source cluster.
 //!
 //! Reading order: `place` and `convert` (conversions from the CRD types), `kind` and `schedule` (the reconcile loop),
-//! `follow` and `routes` (its triggers), then `git_provider`, `git_branch`, `kube_provider`, `git_target` and
-//! `watch_rule`.
+//! `follow` and `routes` (its triggers), then `git_provider`, `git_branch`, `kube_provider`, `git_target`,
+//! `watch_rule` and `applier_claim`.
 
 mod convert;
 mod place;
@@ -32,6 +32,7 @@ mod settings;
 mod signing;
 mod status;
 
+mod applier_claim;
 mod commit_request;
 mod git_branch;
 mod git_provider;

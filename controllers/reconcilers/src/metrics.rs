@@ -129,6 +129,24 @@ pub(crate) fn register(registrar: &mut Registrar, stores: Stores) -> Result<(), 
                 status.map(|status| &*status.conditions),
             );
         }
+        for object in stores.flux_claims.state() {
+            let status = object.status.as_ref();
+            observe(
+                seen,
+                "FluxClaim",
+                object.as_ref(),
+                status.map(|status| &*status.conditions),
+            );
+        }
+        for object in stores.argocd_claims.state() {
+            let status = object.status.as_ref();
+            observe(
+                seen,
+                "ArgoCDClaim",
+                object.as_ref(),
+                status.map(|status| &*status.conditions),
+            );
+        }
     })
 }
 
@@ -189,6 +207,8 @@ mod tests {
             cluster_watch_rules: reflector::store().0,
             git_targets,
             watch_rules: reflector::store().0,
+            flux_claims: reflector::store().0,
+            argocd_claims: reflector::store().0,
             namespaces: reflector::store().0,
         };
         let mut registrar = Registrar::new("gitopsreverser");

@@ -5,14 +5,14 @@ use std::time::Duration;
 use crds::{ClusterWatchRule, GitBranch, GitProvider, GitTarget, KubeProvider, WatchRule};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::ResourceExt;
-use model::{ObjectName, RuleKey};
+use model::{ClaimKey, ObjectName, RuleKey};
 use tokio::sync::mpsc;
 
 use crate::context::Stores;
 use crate::follow::Change;
 use crate::kind::{self, WakeUp};
 use crate::place::NamespacedName;
-use crate::{git_branch, git_provider, git_target, kube_provider, watch_rule};
+use crate::{applier_claim, git_branch, git_provider, git_target, kube_provider, watch_rule};
 
 /// An object to reconcile.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +24,7 @@ pub(crate) enum Wake {
     GitTarget(NamespacedName),
     WatchRule(NamespacedName),
     ClusterWatchRule(ObjectName),
+    ApplierClaim(ClaimKey),
 }
 
 impl Wake {
@@ -47,6 +48,7 @@ pub(crate) struct Wakes {
     cluster_watch_rule: mpsc::Sender<WakeUp<ObjectName>>,
     git_target: mpsc::Sender<WakeUp>,
     watch_rule: mpsc::Sender<WakeUp>,
+    applier_claim: mpsc::Sender<WakeUp<ClaimKey>>,
 }
 
 /// The receivers for the inboxes of all kinds.
@@ -59,6 +61,7 @@ pub(crate) struct Inboxes {
     pub(crate) cluster_watch_rule: mpsc::Receiver<WakeUp<ObjectName>>,
     pub(crate) git_target: mpsc::Receiver<WakeUp>,
     pub(crate) watch_rule: mpsc::Receiver<WakeUp>,
+    pub(crate) applier_claim: mpsc::Receiver<WakeUp<ClaimKey>>,
 }
 
 impl Wakes {
@@ -71,6 +74,7 @@ impl Wakes {
         let (cluster_watch_rule, cluster_watch_rule_inbox) = kind::inbox();
         let (git_target, git_target_inbox) = kind::inbox();
         let (watch_rule, watch_rule_inbox) = kind::inbox();
+        let (applier_claim, applier_claim_inbox) = kind::inbox();
         let wakes = Self {
             git_provider,
             git_receiver,
@@ -79,6 +83,7 @@ impl Wakes {
             cluster_watch_rule,
             git_target,
             watch_rule,
+            applier_claim,
         };
         let inboxes = Inboxes {
             git_provider: git_provider_inbox,
@@ -88,6 +93,7 @@ impl Wakes {
             cluster_watch_rule: cluster_watch_rule_inbox,
             git_target: git_target_inbox,
             watch_rule: watch_rule_inbox,
+            applier_claim: applier_claim_inbox,
         };
         (wakes, inboxes)
     }
@@ -101,6 +107,10 @@ impl Wakes {
             Wake::KubeProvider(place) => (&self.kube_provider, place),
             Wake::ClusterWatchRule(place) => {
                 let _ended = self.cluster_watch_rule.send(WakeUp { place, within }).await;
+                return;
+            }
+            Wake::ApplierClaim(place) => {
+                let _ended = self.applier_claim.send(WakeUp { place, within }).await;
                 return;
             }
             Wake::GitTarget(place) => (&self.git_target, place),
@@ -130,7 +140,9 @@ pub(crate) fn git_provider(change: &Change<GitProvider>, stores: &Stores) -> Vec
         .into_iter()
         .map(Wake::GitProvider);
     let branches = git_branch::watches::on_git_provider(change, stores).into_iter();
-    own.chain(branches.map(Wake::GitBranch)).collect()
+    own.chain(branches.map(Wake::GitBranch))
+        .chain(applier_claim::watches::on_git_provider(change, stores))
+        .collect()
 }
 
 /// Returns the objects that a change of a GitBranch wakes.
@@ -139,7 +151,9 @@ pub(crate) fn git_branch(change: &Change<GitBranch>, stores: &Stores) -> Vec<Wak
         .into_iter()
         .map(Wake::GitBranch);
     let targets = git_target::watches::on_git_branch(change, stores).into_iter();
-    own.chain(targets.map(Wake::GitTarget)).collect()
+    own.chain(targets.map(Wake::GitTarget))
+        .chain(applier_claim::watches::on_git_branch(change, stores))
+        .collect()
 }
 
 /// Returns the objects that a change of a KubeProvider wakes.
@@ -150,6 +164,7 @@ pub(crate) fn kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> V
     own.map(Wake::KubeProvider)
         .chain(targets.map(Wake::GitTarget))
         .chain(rules)
+        .chain(applier_claim::watches::on_kube_provider(change, stores))
         .collect()
 }
 
@@ -165,6 +180,7 @@ pub(crate) fn git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<Wak
             change, stores,
         ))
         .chain(rules)
+        .chain(applier_claim::watches::on_git_target(change, stores))
         .collect()
 }
 
@@ -199,6 +215,7 @@ pub(crate) fn namespace(change: &Change<Namespace>, stores: &Stores) -> Vec<Wake
         .chain(kube_provider::commit_requests::on_namespace(&name, stores))
         .chain(targets.map(Wake::GitTarget))
         .chain(rules)
+        .chain(applier_claim::watches::on_namespace(&name, stores))
         .collect()
 }
 
@@ -263,6 +280,8 @@ mod tests {
             cluster_watch_rules: reflector::store().0,
             git_targets,
             watch_rules,
+            flux_claims: reflector::store().0,
+            argocd_claims: reflector::store().0,
             namespaces,
         }
     }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use board::metrics::{RegisterError, Registrar};
 use branch::{HostLimiter, Occurrence};
 use crds::{
-    ClusterWatchRule, GitBranch, GitProvider, GitReceiver, GitTarget, KubeProvider, WatchRule,
+    ArgoCDClaim, ClusterWatchRule, FluxClaim, GitBranch, GitProvider, GitReceiver, GitTarget,
+    KubeProvider, WatchRule,
 };
 use fleet::FleetHandle;
 use futures::future::join_all;
@@ -20,6 +21,8 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::applier_claim::dispatchers::{self, Dispatchers, Operator, Starts};
+use crate::applier_claim::{self, Claim};
 use crate::claims::{self, ClaimRequests};
 use crate::commit_request;
 use crate::context::{Context, Stores};
@@ -47,6 +50,7 @@ pub struct Reconcilers {
     questions: ClaimRequests,
     events: EventWriter,
     request_metrics: commit_request::Metrics,
+    dispatcher_starts: Starts,
 }
 
 /// Tokens that stop the reconcilers in two steps; the fleet stops between them.
@@ -65,6 +69,7 @@ pub struct Stop {
 pub fn describe_metrics(registrar: &mut Registrar) -> Result<(), RegisterError> {
     metrics::DroppedEvents::register(registrar)?;
     commit_request::Metrics::register(registrar)?;
+    applier::Metrics::register(registrar)?;
     metrics::register(registrar, stores().0)
 }
 
@@ -77,6 +82,8 @@ struct Writers {
     cluster_watch_rules: Writer<ClusterWatchRule>,
     git_targets: Writer<GitTarget>,
     watch_rules: Writer<WatchRule>,
+    flux_claims: Writer<FluxClaim>,
+    argocd_claims: Writer<ArgoCDClaim>,
     namespaces: Writer<Namespace>,
 }
 
@@ -100,16 +107,25 @@ impl Reconcilers {
         let (registry, questions) = claims::registry();
         metrics::register(registrar, stores.clone())?;
         let dropped = DroppedEvents::register(registrar)?;
-        let (event_recorder, news) = EventRecorder::new(dropped.clone());
+        let (event_recorder, queue) = EventRecorder::new(dropped.clone());
         let events = EventWriter {
             client: client.clone(),
             instance: settings.instance.clone(),
             git_targets: stores.git_targets.clone(),
-            news,
+            queue,
             occurrences,
             dropped,
             written: VecDeque::new(),
         };
+        let operator = Operator {
+            fleet: fleet.clone(),
+            stores: stores.clone(),
+            wakes: wakes.clone(),
+            event_recorder: event_recorder.clone(),
+        };
+        let apply_metrics = applier::Metrics::register(registrar)?;
+        let (dispatchers, dispatcher_starts) =
+            Dispatchers::new(client.clone(), operator, apply_metrics);
         let context = Context {
             client,
             stores,
@@ -121,6 +137,8 @@ impl Reconcilers {
             push_notices: PushNotices::default(),
             stores_ready: CancellationToken::new(),
             request_sources: commit_request::SourceClusters::default(),
+            kube_clients: kube_provider::KubeClients::default(),
+            dispatchers,
             settings,
             fingerprint_key: FingerprintKeys::default(),
             clock,
@@ -133,6 +151,7 @@ impl Reconcilers {
             questions,
             events,
             request_metrics: commit_request::Metrics::register(registrar)?,
+            dispatcher_starts,
         })
     }
 
@@ -168,6 +187,7 @@ impl Reconcilers {
             self.request_metrics,
             stop.clone(),
         ));
+        events.spawn(dispatchers::run(self.dispatcher_starts, stop.clone()));
         let ended = tokio::select! { biased;
             () = stop.orders.cancelled() => None,
             ended = tasks.join_next() => ended,
@@ -199,6 +219,8 @@ fn stores() -> (Stores, Writers) {
     let (cluster_watch_rules, cluster_watch_rules_writer) = reflector::store();
     let (git_targets, git_targets_writer) = reflector::store();
     let (watch_rules, watch_rules_writer) = reflector::store();
+    let (flux_claims, flux_claims_writer) = reflector::store();
+    let (argocd_claims, argocd_claims_writer) = reflector::store();
     let (namespaces, namespaces_writer) = reflector::store();
     let stores = Stores {
         git_providers,
@@ -208,6 +230,8 @@ fn stores() -> (Stores, Writers) {
         cluster_watch_rules,
         git_targets,
         watch_rules,
+        flux_claims,
+        argocd_claims,
         namespaces,
     };
     let writers = Writers {
@@ -218,6 +242,8 @@ fn stores() -> (Stores, Writers) {
         cluster_watch_rules: cluster_watch_rules_writer,
         git_targets: git_targets_writer,
         watch_rules: watch_rules_writer,
+        flux_claims: flux_claims_writer,
+        argocd_claims: argocd_claims_writer,
         namespaces: namespaces_writer,
     };
     (stores, writers)
@@ -244,6 +270,12 @@ fn follow_everything(tasks: &mut JoinSet<()>, context: &Arc<Context>, writers: W
     follow(tasks, context, writers.git_targets, routes::git_target);
     follow(tasks, context, writers.watch_rules, |change, _| {
         routes::watch_rule(change)
+    });
+    follow(tasks, context, writers.flux_claims, |change, stores| {
+        applier_claim::watches::on_claim(change, Claim::flux, stores)
+    });
+    follow(tasks, context, writers.argocd_claims, |change, stores| {
+        applier_claim::watches::on_claim(change, Claim::argocd, stores)
     });
     follow(tasks, context, writers.namespaces, routes::namespace);
 }
@@ -290,6 +322,7 @@ async fn reconcile_everything(
     let kube_providers = Arc::new(kube_provider::KubeProviders(Arc::clone(&context)));
     let cluster_rules = Arc::new(watch_rule::ClusterWatchRules(Arc::clone(&context)));
     let git_targets = Arc::new(git_target::GitTargets(Arc::clone(&context)));
+    let claims = Arc::new(applier_claim::ApplierClaims(Arc::clone(&context)));
     let watch_rules = Arc::new(watch_rule::WatchRules(context));
     tokio::join!(
         kind::run(git_providers, inboxes.git_provider, shutdown.clone()),
@@ -298,6 +331,7 @@ async fn reconcile_everything(
         kind::run(kube_providers, inboxes.kube_provider, shutdown.clone()),
         kind::run(cluster_rules, inboxes.cluster_watch_rule, shutdown.clone()),
         kind::run(git_targets, inboxes.git_target, shutdown.clone()),
+        kind::run(claims, inboxes.applier_claim, shutdown.clone()),
         kind::run(watch_rules, inboxes.watch_rule, shutdown),
     );
 }
@@ -328,6 +362,8 @@ async fn complete(stores: &Stores) -> bool {
         stores.cluster_watch_rules.wait_until_ready().boxed(),
         stores.git_targets.wait_until_ready().boxed(),
         stores.watch_rules.wait_until_ready().boxed(),
+        stores.flux_claims.wait_until_ready().boxed(),
+        stores.argocd_claims.wait_until_ready().boxed(),
         stores.namespaces.wait_until_ready().boxed(),
     ];
     join_all(all).await.iter().all(Result::is_ok)

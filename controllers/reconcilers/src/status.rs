@@ -1,4 +1,4 @@
-//! One status patch: a merge patch of what differs, guarded by the version that was read.
+//! Patches of a status or a finalizer: merge patches of what differs, guarded by the version that was read.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,6 +65,36 @@ where
         }
         Err(error) => Err(Failure::api("a status update")(error)),
     }
+}
+
+/// Adds or removes a finalizer. The object is always requeued immediately.
+pub(crate) async fn set_finalizer<K>(
+    api: &Api<K>,
+    store: &Store<K>,
+    object: &K,
+    finalizer: &str,
+    is_wanted: bool,
+) -> Result<Next, Failure>
+where
+    K: Resource<DynamicType = ()> + Clone + DeserializeOwned + std::fmt::Debug + 'static,
+{
+    let mut finalizers = object.finalizers().to_vec();
+    finalizers.retain(|name| name != finalizer);
+    if is_wanted {
+        finalizers.push(finalizer.to_owned());
+    }
+    let patch = Patch::Merge(json!({
+        "metadata": {"resourceVersion": object.resource_version(), "finalizers": finalizers},
+    }));
+    match api
+        .patch(&object.name_any(), &PatchParams::default(), &patch)
+        .await
+    {
+        Ok(_) => {}
+        Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => {}
+        Err(error) => return Err(Failure::api("a finalizer update")(error)),
+    }
+    Ok(Outcome::Outdated.next(store, object, AFTER_OUTDATED).await)
 }
 
 /// Waits until the store holds another version of the object than this one, for at most [`AFTER_OUTDATED`]. A reconcile

@@ -301,6 +301,7 @@ FluxClaim:
   - {path: "spec.kustomizationRef", type: "Object", required: true, list: field table}
   - {path: "spec.kustomizationRef.name", type: "string", required: true, list: references}
   - {path: "spec.kustomizationRef.namespace", type: "string", list: references}
+  - {path: "status.baseCommit", type: "string", list: status}
   - {path: "status.conditions", type: "[]Object", list: status}
   - {path: "status.conditions[].lastTransitionTime", type: "string", required: true, list: status}
   - {path: "status.conditions[].message", type: "string", required: true, list: status}
@@ -309,11 +310,16 @@ FluxClaim:
   - {path: "status.conditions[].status", type: "string", required: true, enum: ["True", "False", "Unknown"], list: status}
   - {path: "status.conditions[].type", type: "string", required: true, list: status}
   - {path: "status.lastHandledReconcileAt", type: "string", list: status}
+  - {path: "status.leftovers", type: "[]Object", list: status}
+  - {path: "status.leftovers[].field", type: "string", list: status}
+  - {path: "status.leftovers[].manager", type: "string", list: status}
+  - {path: "status.leftovers[].object", type: "string", required: true, list: status}
   - {path: "status.observedGeneration", type: "integer", list: status}
   - {path: "status.operation", type: "Object", list: status}
   - {path: "status.operation.appliedRevision", type: "string", list: status}
   - {path: "status.operation.commit", type: "string", list: status}
   - {path: "status.operation.finishedAt", type: "string", list: status}
+  - {path: "status.operation.message", type: "string", list: status}
   - {path: "status.operation.phase", type: "string", required: true, enum: ["Requested", "Running", "Settling", "Unresolved", "Succeeded", "Failed"], list: status}
   - {path: "status.operation.reason", type: "string", enum: ["ForeignCommit", "Refusal", "Repair", "CatchUp"], list: status}
   - {path: "status.operation.requestedAt", type: "string", list: status}
@@ -339,6 +345,7 @@ ArgoCDClaim:
   - {path: "spec.kubeProviderRef", type: "Object", required: true, list: field table}
   - {path: "spec.kubeProviderRef.name", type: "string", required: true, list: references}
   - {path: "spec.kubeProviderRef.namespace", type: "string", list: references}
+  - {path: "status.baseCommit", type: "string", list: status}
   - {path: "status.conditions", type: "[]Object", list: status}
   - {path: "status.conditions[].lastTransitionTime", type: "string", required: true, list: status}
   - {path: "status.conditions[].message", type: "string", required: true, list: status}
@@ -347,11 +354,16 @@ ArgoCDClaim:
   - {path: "status.conditions[].status", type: "string", required: true, enum: ["True", "False", "Unknown"], list: status}
   - {path: "status.conditions[].type", type: "string", required: true, list: status}
   - {path: "status.lastHandledReconcileAt", type: "string", list: status}
+  - {path: "status.leftovers", type: "[]Object", list: status}
+  - {path: "status.leftovers[].field", type: "string", list: status}
+  - {path: "status.leftovers[].manager", type: "string", list: status}
+  - {path: "status.leftovers[].object", type: "string", required: true, list: status}
   - {path: "status.observedGeneration", type: "integer", list: status}
   - {path: "status.operation", type: "Object", list: status}
   - {path: "status.operation.appliedRevision", type: "string", list: status}
   - {path: "status.operation.commit", type: "string", list: status}
   - {path: "status.operation.finishedAt", type: "string", list: status}
+  - {path: "status.operation.message", type: "string", list: status}
   - {path: "status.operation.phase", type: "string", required: true, enum: ["Requested", "Running", "Settling", "Unresolved", "Succeeded", "Failed"], list: status}
   - {path: "status.operation.reason", type: "string", enum: ["ForeignCommit", "Refusal", "Repair", "CatchUp"], list: status}
   - {path: "status.operation.requestedAt", type: "string", list: status}

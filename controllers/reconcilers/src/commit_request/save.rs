@@ -234,10 +234,17 @@ impl Server {
                     self.report(request, Reason::WaitingForPush, &message).await;
                 }
                 Some(SaveStatus::Finished(outcome)) => {
-                    self.finish(request, &Ending::of(outcome, &writer.branch))
-                        .await;
+                    let claim = self.claim_named_by(&save.target);
+                    let ending = Ending::of(outcome, &writer.branch, claim.is_some());
+                    self.finish(request, &ending).await;
                     // If the writer has ended, its successor forgets the save after a while.
                     let _ended = writer.handle.forget_save(save.uid.clone()).await;
+                    if let (Some(claim), Some(commit)) = (&claim, &outcome.commit)
+                        && status::awaits_apply(request)
+                    {
+                        self.follow_apply(request, (&save.target, claim), commit, &writer.handle)
+                            .await;
+                    }
                     return true;
                 }
             }
@@ -317,7 +324,7 @@ impl Server {
 
     /// Replaces the status if the request is still at the version that was read. It is an update and not a patch,
     /// because that is the one verb that a source cluster has to grant on the status.
-    async fn write_status(
+    pub(super) async fn write_status(
         &self,
         request: &mut CommitRequest,
         status: CommitRequestStatus,

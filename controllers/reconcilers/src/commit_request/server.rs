@@ -167,10 +167,15 @@ impl Server {
     /// Serves one request until it is deleted.
     async fn serve(self: Arc<Self>, mut latest: watch::Receiver<Arc<CommitRequest>>) {
         let first_seen = Instant::now();
-        let mut is_done = false;
+        let (mut is_done, mut has_served) = (false, false);
         loop {
             let request = Arc::clone(&latest.borrow_and_update());
-            let wait = if status::is_finished(&request) {
+            let wait = if status::awaits_apply(&request) {
+                match has_served || self.stopping.is_cancelled() {
+                    true => Ok(None),
+                    false => Box::pin(self.report_lost_apply(&request)).await,
+                }
+            } else if status::is_finished(&request) {
                 is_done = true;
                 Box::pin(self.delete_if_due(&request)).await
             } else if is_done || self.stopping.is_cancelled() {
@@ -182,7 +187,7 @@ impl Server {
                 step.map(|step| match step {
                     Step::Wait(wait) => Some(wait),
                     Step::Done => {
-                        is_done = true;
+                        (is_done, has_served) = (true, true);
                         None
                     }
                 })

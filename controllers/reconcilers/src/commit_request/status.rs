@@ -16,6 +16,54 @@ pub(super) struct Ending {
     message: String,
     /// The branch and the commit, if one was pushed.
     pushed: Option<(String, String)>,
+    /// Whether the GitTarget names an applier claim.
+    has_claim: bool,
+}
+
+/// The state of the `Applied` condition.
+#[derive(Debug, Clone)]
+pub(super) struct Applied {
+    pub(super) reason: Reason,
+    pub(super) message: String,
+    /// The revision that the applier reported.
+    pub(super) revision: Option<String>,
+}
+
+impl Applied {
+    pub(super) fn new(reason: Reason, message: impl Into<String>) -> Self {
+        Self {
+            reason,
+            message: message.into(),
+            revision: None,
+        }
+    }
+
+    pub(super) fn requested() -> Self {
+        Self::new(Reason::Applying, "the applier is asked to apply the commit")
+    }
+
+    pub(super) fn lost() -> Self {
+        let message = "the operator or the branch writer restarted before the result of the apply was known; see \
+                       status.operation of the applier claim";
+        Self::new(Reason::Lost, message)
+    }
+
+    pub(super) fn is_pending(&self) -> bool {
+        is_pending(self.reason)
+    }
+
+    fn row(&self) -> (ConditionType, ConditionStatus, Reason, &str) {
+        let status = match self.reason {
+            Reason::Applying | Reason::Retrying | Reason::TimedOut | Reason::Lost => Unknown,
+            Reason::CommitDropped => False,
+            _ => True,
+        };
+        (ConditionType::Applied, status, self.reason, &self.message)
+    }
+}
+
+fn is_pending(applied: Reason) -> bool {
+    matches!(applied, Reason::Applying | Reason::Retrying)
 }
 
 impl Ending {
@@ -25,11 +73,12 @@ impl Ending {
             reason,
             message: message.into(),
             pushed: None,
+            has_claim: false,
         }
     }
 
     /// Converts the outcome that a branch writer reported.
-    pub(super) fn of(outcome: &SaveOutcome, branch: &BranchName) -> Self {
+    pub(super) fn of(outcome: &SaveOutcome, branch: &BranchName, has_claim: bool) -> Self {
         let (reason, message) = match &outcome.result {
             SaveResult::Committed => (Reason::Committed, "the edits are saved"),
             SaveResult::AlreadyPresent => (Reason::AlreadyPresent, "the edits already match Git"),
@@ -60,6 +109,7 @@ impl Ending {
             reason,
             message: format!("pushed {noun} {} to {branch}: {message}", commit.short()),
             pushed: Some((branch.to_string(), commit.to_string())),
+            has_claim,
         }
     }
 
@@ -125,15 +175,16 @@ pub(super) fn finished(
             None => (ConditionType::Pushed, False, reason, message),
         },
     ];
+    let applied = match ending.pushed {
+        Some(_) if ending.has_claim => Applied::requested(),
+        Some(_) => Applied::new(
+            Reason::NoApplierClaim,
+            "the GitTarget names no applier claim; the cluster already has what was saved",
+        ),
+        None => Applied::new(Reason::NothingToApply, "the request pushed no commit"),
+    };
     if !failed && request.spec.catch_up == Some(CatchUp::AfterPush) {
-        let (reason, message) = match ending.pushed {
-            Some(_) => (
-                Reason::NoApplierClaim,
-                "no applier claim is in effect for the GitTarget; the cluster already has what was saved",
-            ),
-            None => (Reason::NothingToApply, "the request pushed no commit"),
-        };
-        rows.push((ConditionType::Applied, True, reason, message));
+        rows.push(applied.row());
     }
     let (branch, commit) = ending.pushed.clone().unzip();
     CommitRequestStatus {
@@ -141,6 +192,30 @@ pub(super) fn finished(
         commit,
         ..with_conditions(request, &rows, now)
     }
+}
+
+/// Returns whether a finished request still follows its apply.
+pub(super) fn awaits_apply(request: &CommitRequest) -> bool {
+    let mut all = request.status.iter().flat_map(|status| &status.conditions);
+    all.any(|condition| {
+        condition.type_ == ConditionType::Applied.as_str()
+            && Reason::from_word(&condition.reason).is_some_and(is_pending)
+    })
+}
+
+/// Returns the status of a finished request with another `Applied` condition.
+pub(super) fn with_applied(
+    request: &CommitRequest,
+    applied: &Applied,
+    now: Millis,
+) -> CommitRequestStatus {
+    let mut status = request.status.clone().unwrap_or_default();
+    let generation = request.metadata.generation;
+    let condition = conditions::single(applied.row(), &status.conditions, generation, now);
+    status.conditions.retain(|one| one.type_ != condition.type_);
+    status.conditions.push(condition);
+    status.applied_revision.clone_from(&applied.revision);
+    status
 }
 
 fn with_conditions(

@@ -10,8 +10,8 @@ use kube::ResourceExt;
 use model::Namespace;
 use policy::grants::SourceGrantScope;
 use policy::{
-    BranchGrant, BranchPattern, ClusterResource, Consumer, ConsumerNamespaces, Grant, GrantHolder,
-    NamespaceScope, SourceGrant, WriterGrant,
+    ApplierGrant, BranchGrant, BranchPattern, ClusterResource, Consumer, ConsumerNamespaces, Grant,
+    GrantHolder, NamespaceScope, SourceGrant, WriterGrant,
 };
 
 use crate::convert::selectors;
@@ -82,6 +82,33 @@ pub(crate) fn of_kube_provider(
     };
     (
         holder("KubeProvider", place, "spec.allowedGitTargets"),
+        grants,
+    )
+}
+
+/// Returns the applier grants of a KubeProvider and their description for messages. An absent list means the default.
+pub(crate) fn of_kube_provider_for_claims(
+    place: &NamespacedName,
+    provider: &KubeProvider,
+) -> (GrantHolder, Vec<ApplierGrant>) {
+    let convert = |grant: &crd::ApplierGrant| {
+        let namespaces = grant.applier_namespaces.iter();
+        Some(Grant {
+            consumers: consumers(&grant.consumer_namespaces)?,
+            scope: namespaces
+                .filter_map(|text| NamespaceScope::parse(text).ok())
+                .collect(),
+        })
+    };
+    let grants = match &provider.spec.allowed_applier_claims {
+        None => vec![Grant {
+            consumers: ConsumerNamespaces::Same,
+            scope: vec![NamespaceScope::ConsumerNamespace],
+        }],
+        Some(grants) => grants.iter().filter_map(convert).collect(),
+    };
+    (
+        holder("KubeProvider", place, "spec.allowedApplierClaims"),
         grants,
     )
 }

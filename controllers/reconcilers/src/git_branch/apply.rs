@@ -6,11 +6,9 @@ use std::time::Duration;
 use branch::BranchIdentity;
 use crds::GitBranch;
 use fleet::{BranchOrder, RemoteFactory};
-use kube::api::{Patch, PatchParams};
-use kube::{Api, ResourceExt};
+use kube::Api;
 use model::{BranchName, GitBranchKey, GitProviderKey};
 use repository::Endpoint;
-use serde_json::json;
 
 use super::Memory;
 use super::decide::{Decision, Step};
@@ -181,35 +179,12 @@ fn factory(endpoint: Endpoint) -> RemoteFactory {
     })
 }
 
-/// Adds or removes the finalizer. The object is always requeued immediately.
 async fn finalizer(
     context: &Context,
     api: &Api<GitBranch>,
     object: &GitBranch,
     on: bool,
 ) -> Result<Next, Failure> {
-    let mut finalizers = object.finalizers().to_vec();
-    finalizers.retain(|name| name != crds::GIT_BRANCH_FINALIZER);
-    if on {
-        finalizers.push(crds::GIT_BRANCH_FINALIZER.to_owned());
-    }
-    let patch = json!({
-        "metadata": {"resourceVersion": object.resource_version(), "finalizers": finalizers},
-    });
-    match api
-        .patch(
-            &object.name_any(),
-            &PatchParams::default(),
-            &Patch::Merge(patch),
-        )
-        .await
-    {
-        Ok(_) => {}
-        Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => {}
-        Err(error) => return Err(Failure::api("a finalizer update")(error)),
-    }
     let store = &context.stores.git_branches;
-    Ok(Outcome::Outdated
-        .next(store, object, status::AFTER_OUTDATED)
-        .await)
+    status::set_finalizer(api, store, object, crds::GIT_BRANCH_FINALIZER, on).await
 }

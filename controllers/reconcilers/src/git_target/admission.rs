@@ -1,8 +1,9 @@
 //! Decides whether a GitTarget may write its folder and mirror its source, and what it mirrors. Pure.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use crds::KubeProvider;
+use crds::{GitTarget, KubeProvider};
 use fleet::MirrorOrder;
 use model::{FolderPath, GitBranchKey, KubeProviderKey, Namespace, Scope, TargetKey};
 use policy::grants::{admit_source, admit_writer};
@@ -10,8 +11,9 @@ use policy::overlap::path_conflicts;
 use policy::{Admission, PathClaim, TargetProblem};
 use source::RuleDeclaration;
 
-use super::config;
-use super::observe::{Candidate, Observed};
+use super::observe::{Candidate, Observed, candidate};
+use super::{config, coordination};
+use crate::context::Stores;
 use crate::convert::grants;
 use crate::kube_provider::route;
 use crate::place::{NamespacedName, created_at, is_leaving, uid};
@@ -55,6 +57,7 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     }
     let encryption = observed.encryption.order.as_ref();
     config.encryption = encryption.map(|encryption| encryption.stamp.clone());
+    config.coordination = coordination::config(observed);
     let claims: Vec<PathClaim> = observed.siblings.iter().filter_map(claim).collect();
     if let Some(winner) = path_conflicts(&claims).remove(&observed.key) {
         return Err(TargetProblem::PathConflict {
@@ -93,6 +96,16 @@ fn namespaces(rules: &[RuleDeclaration]) -> BTreeSet<Option<Namespace>> {
         Scope::Namespace(namespace) => Some(Some(namespace.clone())),
     });
     namespaces.collect()
+}
+
+/// Returns the GitBranch and the KubeProvider of a target that both admit.
+pub(crate) fn admitted(
+    stores: &Stores,
+    place: &NamespacedName,
+    target: Arc<GitTarget>,
+) -> Result<(NamespacedName, NamespacedName), TargetProblem> {
+    let target = candidate(stores, place, target);
+    admit(&target).map(|admitted| (admitted.branch.clone(), admitted.provider.0.clone()))
 }
 
 /// Checks both references and both grants of a target, the subject's or a sibling's.

@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use board::{StreamState, TargetStreams};
-use crds::conditions::{ConditionType, Reason};
+use crds::conditions::Reason;
 use crds::git_target::{GitTargetStatus, PruneMode, Retention, Streams};
 use fleet::MirrorOrder;
 use model::{Collection, Millis};
-use policy::{
-    ConditionSet, ConditionStatus, ReadyGate, SourceGate, Summary, TargetProblem, TargetReadiness,
-};
+use policy::{ConditionSet, ReadyGate, SourceGate, Summary, TargetProblem, TargetReadiness};
 
 use super::observe::Observed;
-use super::{admission, gates, layout};
+use super::{admission, coordination, gates, layout};
 use crate::convert::{conditions, times};
 use crate::place::is_leaving;
 use crate::settings::Settings;
@@ -142,16 +140,7 @@ fn evaluate(
             "the namespace is terminating, so nothing is removed from the folder any more";
         set.succeed_with(Reason::Succeeded.as_str(), message);
     }
-    if observed.subject.object.spec.applier_claim_ref.is_some() {
-        let message = "applier claims are not implemented in this version; the applier applies on its own schedule";
-        let type_ = ConditionType::ApplierClaimReady.as_str();
-        set.note(
-            type_,
-            ConditionStatus::Unknown,
-            Reason::NotChecked.as_str(),
-            message,
-        );
-    }
+    coordination::gate(observed, &mut set);
     set
 }
 

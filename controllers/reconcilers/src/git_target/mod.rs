@@ -3,6 +3,7 @@
 mod admission;
 mod apply;
 mod config;
+mod coordination;
 mod decide;
 mod encryption;
 mod gates;
@@ -13,6 +14,7 @@ pub(crate) mod refusal_hint;
 mod tests;
 pub(crate) mod watches;
 
+pub(crate) use admission::admitted;
 pub use config::{kustomize, placement, prune};
 
 use std::collections::BTreeMap;

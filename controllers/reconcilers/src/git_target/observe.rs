@@ -6,12 +6,16 @@ use std::sync::Arc;
 use board::{BranchView, SourceView};
 use crds::{GitBranch, GitTarget, KubeProvider};
 use fleet::MirrorOrder;
-use model::{Collection, GitBranchKey, KubeProviderKey, Millis, Sensitivity, TargetKey};
+use model::{
+    BranchName, Collection, GitBranchKey, KubeProviderKey, Millis, RepositoryId, Sensitivity,
+    TargetKey,
+};
 use policy::Consumer;
 
 use super::Memory;
 use super::encryption::Prepared;
-use crate::context::{Context, fresh_request, git_branch_of, kube_provider_of};
+use crate::applier_claim::{Claim, claim_of};
+use crate::context::{Context, Stores, fresh_request, git_branch_of, kube_provider_of};
 use crate::convert::grants;
 use crate::place::NamespacedName;
 use crate::watch_rule::Rule;
@@ -27,6 +31,10 @@ pub(super) struct Observed {
     /// Every KubeProvider: any of them may carry the audit route of this target's.
     pub(super) providers: Vec<Arc<KubeProvider>>,
     pub(super) rules: Vec<Rule>,
+    /// The applier claim that the target names, if it exists.
+    pub(super) claim: Option<Claim>,
+    /// The repository and branch that the target writes.
+    pub(super) remote_branch: Option<(RepositoryId, BranchName)>,
     /// The resolved encryption state.
     pub(super) encryption: Prepared,
     /// The types that hold secrets.
@@ -68,14 +76,14 @@ pub(super) fn observe(
         .as_ref()
         .and_then(|status| status.last_handled_reconcile_at.as_deref());
     let request = fresh_request(object.as_ref(), handled);
-    let subject = candidate(context, place, object);
+    let subject = candidate(stores, place, object);
     let siblings = subject
         .branch_place
         .iter()
         .flat_map(|branch| stores.targets_on(branch));
     let siblings = siblings.filter_map(|sibling| {
         let place = NamespacedName::of(sibling.as_ref())?;
-        Some(candidate(context, &place, sibling))
+        Some(candidate(stores, &place, sibling))
     });
     let directory = context.fleet.directory().now();
     let branch = subject
@@ -92,6 +100,11 @@ pub(super) fn observe(
         siblings: siblings.collect(),
         providers: stores.kube_providers.state(),
         rules: stores.rules_of(place),
+        claim: claim_of(&subject.object).and_then(|key| Claim::find(stores, &key)),
+        remote_branch: subject
+            .branch_place
+            .as_ref()
+            .and_then(|branch| stores.remote_branch(branch)),
         encryption,
         sensitivity: context.settings.sensitivity.clone(),
         branch_view: branch.map(|entry| entry.view.now()),
@@ -105,8 +118,11 @@ pub(super) fn observe(
     }
 }
 
-fn candidate(context: &Context, place: &NamespacedName, object: Arc<GitTarget>) -> Candidate {
-    let stores = &context.stores;
+pub(super) fn candidate(
+    stores: &Stores,
+    place: &NamespacedName,
+    object: Arc<GitTarget>,
+) -> Candidate {
     let branch_place = git_branch_of(&object);
     let provider_place = kube_provider_of(&object);
     Candidate {

@@ -150,6 +150,8 @@ fn new() -> Observed {
         siblings: vec![subject.clone()],
         providers: vec![provider("All")],
         rules: vec![rule().into()],
+        claim: None,
+        remote_branch: None,
         encryption: Prepared::off(),
         sensitivity: Sensitivity::default(),
         branch_view: None,
@@ -752,5 +754,47 @@ fn a_target_whose_keys_cannot_be_used_stops_and_says_why() {
     assert_eq!(
         shown(&running(), "EncryptionConfigured"),
         "True NotRequired"
+    );
+}
+
+#[test]
+fn a_claim_coordinates_the_folder_and_affects_ready_but_not_mirroring() {
+    let url = "https://git.example.com/r";
+    let with_claim = |status: Option<(&str, &str, &str)>| {
+        let named = json!({"spec": {"applierClaimRef": {"kind": "FluxClaim", "name": "c"}}});
+        let mut observed = with_subject(new(), |subject| {
+            subject.object = target("team-a/apps", "apps", named);
+        });
+        let repository = RepositoryUrl::new(url).unwrap().id();
+        observed.remote_branch = Some((repository, BranchName::new("main").unwrap()));
+        observed.claim = status.and_then(|(status, reason, branch)| {
+            let mut more = ready(status, reason);
+            more["status"]["source"] = json!({"url": url, "branch": branch});
+            let spec =
+                json!({"kubeProviderRef": {"name": "k"}, "kustomizationRef": {"name": "apps"}});
+            crate::applier_claim::Claim::flux(Arc::new(object("FluxClaim", "team-a/c", spec, more)))
+        });
+        observed
+    };
+    for (status, expected) in [
+        (None, "False ApplierClaimNotFound"),
+        (
+            Some(("True", "NotReferenced", "main")),
+            "Unknown NotReferenced",
+        ),
+        (Some(("False", "Suspending", "main")), "False Suspending"),
+        (Some(("True", "Succeeded", "dev")), "False SourceMismatch"),
+        (Some(("True", "Succeeded", "main")), "True Succeeded"),
+    ] {
+        let observed = with_claim(status);
+        assert_eq!(shown(&observed, "ApplierClaimReady"), expected);
+        let Mirror::Start(order) = decision(&observed).mirror else {
+            panic!("{expected} stops no mirror");
+        };
+        assert_eq!(order.config.coordination.is_some(), status.is_some());
+    }
+    assert_eq!(
+        shown(&with_claim(None), "Ready"),
+        "False ApplierClaimNotFound"
     );
 }

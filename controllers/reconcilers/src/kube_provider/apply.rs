@@ -1,5 +1,7 @@
 //! Writes the status of a KubeProvider and tells the fleet whether its source runs.
 
+use std::time::Duration;
+
 use fleet::SourceOrder;
 use kube::Api;
 
@@ -10,9 +12,9 @@ use super::observe::{Connection, Observed};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::Next;
-use crate::kube_access;
 use crate::rate_limit::RateLimit;
 use crate::status::{self, Outcome};
+use crate::{applier_claim, kube_access};
 
 /// Creates the client for a new connection, so that an unusable kubeconfig is detected before the status is decided. No
 /// connection is opened.
@@ -47,6 +49,7 @@ pub(super) async fn apply(
         keep(context, observed, memory).await?;
     } else {
         context.fleet.drop_source(&observed.key).await?;
+        context.kube_clients.remove(&observed.place);
         memory.stamp = None;
     }
     match outcome {
@@ -64,12 +67,15 @@ pub(super) async fn apply(
 }
 
 async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Result<(), Failure> {
-    let connection = match &observed.connection {
-        Connection::InCluster { .. } => source::Connection::of_own_cluster(context.client.clone()),
+    let (client, connection) = match &observed.connection {
+        Connection::InCluster { .. } => (
+            &context.client,
+            source::Connection::of_own_cluster(context.client.clone()),
+        ),
         Connection::KubeConfig {
             client: Some(client),
             ..
-        } => source::Connection::new(client.clone()),
+        } => (client, source::Connection::new(client.clone())),
         Connection::KubeConfig { client: None, .. } | Connection::Unusable(_) => return Ok(()),
     };
     let Some(stamp) = observed.connection.stamp() else {
@@ -85,6 +91,12 @@ async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Re
         connection: connection.with_audit_route(resolver, route.to_string()),
     };
     context.fleet.keep_source(order).await?;
+    if memory.stamp.as_deref() != Some(stamp) {
+        context.kube_clients.set(&observed.place, client.clone());
+        for wake in applier_claim::watches::through(&observed.place, &context.stores) {
+            context.wakes.send(wake, Duration::ZERO).await;
+        }
+    }
     memory.stamp = Some(stamp.to_owned());
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 mod apply;
 mod audit_facts;
+mod clients;
 pub(crate) mod commit_requests;
 mod decide;
 mod kubeconfig;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 
 use model::KubeProviderKey;
 
+pub(crate) use self::clients::KubeClients;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
@@ -44,6 +46,7 @@ impl Kind for KubeProviders {
                 .fleet
                 .drop_source(&KubeProviderKey::from(place))
                 .await?;
+            self.0.kube_clients.remove(place);
             commit_requests::stop(&self.0, place);
             return Ok(Next::Forget);
         };

@@ -1,0 +1,274 @@
+//! Reads and patches objects as JSON. Appliers are never watched, so a cluster without their CRDs costs nothing.
+
+use std::fmt;
+use std::time::Duration;
+
+use kube::api::{GetParams, ListParams, Patch, PatchParams, Request};
+use model::applier::FIELD_MANAGER;
+use model::{Applier, ApplierKind, ClaimKey};
+use serde_json::Value;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// How often a patch is decided again after a conflict.
+const MAX_CONFLICTS: usize = 5;
+const PAGE_SIZE: u32 = 250;
+
+/// A namespaced resource type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Resource {
+    pub(crate) kind: &'static str,
+    api_version: &'static str,
+    plural: &'static str,
+}
+
+pub(crate) const KUSTOMIZATION: Resource = Resource {
+    kind: "Kustomization",
+    api_version: "kustomize.toolkit.fluxcd.io/v1",
+    plural: "kustomizations",
+};
+pub(crate) const GIT_REPOSITORY: Resource = Resource {
+    kind: "GitRepository",
+    api_version: "source.toolkit.fluxcd.io/v1",
+    plural: "gitrepositories",
+};
+pub(crate) const HELM_RELEASE: Resource = Resource {
+    kind: "HelmRelease",
+    api_version: "helm.toolkit.fluxcd.io/v2",
+    plural: "helmreleases",
+};
+const APPLICATION: Resource = Resource {
+    kind: "Application",
+    api_version: "argoproj.io/v1alpha1",
+    plural: "applications",
+};
+const FLUX_CLAIM: Resource = Resource {
+    kind: "FluxClaim",
+    api_version: "configbutler.ai/v1alpha3",
+    plural: "fluxclaims",
+};
+const ARGOCD_CLAIM: Resource = Resource {
+    kind: "ArgoCDClaim",
+    api_version: "configbutler.ai/v1alpha3",
+    plural: "argocdclaims",
+};
+
+/// Names one object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Reference {
+    pub(crate) resource: Resource,
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+}
+
+impl Reference {
+    pub(crate) fn of_applier(applier: &Applier) -> Self {
+        Self {
+            resource: match applier.kind {
+                ApplierKind::Flux => KUSTOMIZATION,
+                ApplierKind::ArgoCd => APPLICATION,
+            },
+            namespace: applier.namespace.clone(),
+            name: applier.name.clone(),
+        }
+    }
+
+    pub(crate) fn of_claim(claim: &ClaimKey) -> Self {
+        Self {
+            resource: match claim.kind {
+                ApplierKind::Flux => FLUX_CLAIM,
+                ApplierKind::ArgoCd => ARGOCD_CLAIM,
+            },
+            namespace: claim.namespace.to_string(),
+            name: claim.name.to_string(),
+        }
+    }
+
+    /// Names come from other people's objects, so one that could change the URL's meaning is treated as missing.
+    fn request(&self) -> Result<Request, ApiError> {
+        let is_valid = |name: &str| {
+            name.starts_with(|first: char| first.is_ascii_alphanumeric())
+                && name
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
+        };
+        if !is_valid(&self.namespace) || !is_valid(&self.name) {
+            return Err(ApiError::NotFound(self.to_string()));
+        }
+        Ok(Request::new(format!(
+            "/apis/{}/namespaces/{}/{}",
+            self.resource.api_version, self.namespace, self.resource.plural
+        )))
+    }
+}
+
+impl fmt::Display for Reference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}/{}", self.resource.kind, self.namespace, self.name)
+    }
+}
+
+/// A failed request. The first field names the object.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ApiError {
+    #[error("{0} does not exist, or its CRD is not installed")]
+    NotFound(String),
+    #[error("access to {0} is forbidden: {1}")]
+    Forbidden(String, String),
+    #[error("{0} kept changing while it was being patched")]
+    Conflict(String),
+    #[error("the request for {0} was rejected: {1}")]
+    Rejected(String, String),
+    /// A patch may or may not have been stored.
+    #[error("the request for {0} failed: {1}")]
+    Unavailable(String, String),
+}
+
+impl ApiError {
+    fn new(subject: &impl fmt::Display, error: kube::Error) -> Self {
+        let subject = subject.to_string();
+        let kube::Error::Api(status) = error else {
+            return Self::Unavailable(subject, error.to_string());
+        };
+        let message = status.message.clone();
+        match status.code {
+            403 => Self::Forbidden(subject, message),
+            404 => Self::NotFound(subject),
+            409 => Self::Conflict(subject),
+            400 | 422 => Self::Rejected(subject, message),
+            _ => Self::Unavailable(subject, message),
+        }
+    }
+}
+
+/// The client of one cluster; `None` while its KubeProvider is unusable.
+#[derive(Clone)]
+pub(crate) struct Api(pub(crate) Option<kube::Client>);
+
+impl Api {
+    pub(crate) async fn get(&self, object: &Reference) -> Result<Value, ApiError> {
+        let request = object.request()?.get(&object.name, &GetParams::default());
+        self.send(object, request).await
+    }
+
+    /// Sends a JSON merge patch and returns the patched object.
+    pub(crate) async fn patch(&self, object: &Reference, patch: Value) -> Result<Value, ApiError> {
+        let request = object.request()?;
+        let request = request.patch(&object.name, &params(), &Patch::Merge(patch));
+        self.send(object, request).await
+    }
+
+    /// Returns the object as a patch would leave it.
+    pub(crate) async fn dry_run(
+        &self,
+        object: &Reference,
+        patch: Value,
+    ) -> Result<Value, ApiError> {
+        let request = object.request()?;
+        let request = request.patch(&object.name, &params().dry_run(), &Patch::Merge(patch));
+        self.send(object, request).await
+    }
+
+    pub(crate) async fn patch_status(
+        &self,
+        object: &Reference,
+        patch: Value,
+    ) -> Result<Value, ApiError> {
+        let patch = Patch::Merge(patch);
+        let request = object.request()?;
+        let request = request.patch_subresource("status", &object.name, &params(), &patch);
+        self.send(object, request).await
+    }
+
+    /// Reads the object and sends the patch that `decide` returns for it, guarded by its resourceVersion. Returns the
+    /// resulting object and whether it was patched.
+    pub(crate) async fn update(
+        &self,
+        object: &Reference,
+        mut decide: impl FnMut(&Value) -> Option<Value> + Send,
+    ) -> Result<(Value, bool), ApiError> {
+        for _ in 0..=MAX_CONFLICTS {
+            let current = self.get(object).await?;
+            let Some(mut patch) = decide(&current) else {
+                return Ok((current, false));
+            };
+            patch["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"].clone();
+            match self.patch(object, patch).await {
+                Err(ApiError::Conflict(_)) => {}
+                result => return result.map(|patched| (patched, true)),
+            }
+        }
+        Err(ApiError::Conflict(object.to_string()))
+    }
+
+    /// Lists a type in all namespaces, page by page, and keeps what `select` returns.
+    pub(crate) async fn list<T: Send>(
+        &self,
+        resource: Resource,
+        select: impl Fn(&Value) -> Option<T> + Send + Sync,
+    ) -> Result<Vec<T>, ApiError> {
+        let path = format!("/apis/{}/{}", resource.api_version, resource.plural);
+        let mut params = ListParams::default().limit(PAGE_SIZE);
+        let mut selected = Vec::new();
+        loop {
+            let request = Request::new(path.as_str()).list(&params);
+            let page = self.send(&resource.plural, request).await?;
+            selected.extend(items(&page["items"]).filter_map(&select));
+            match text(&page["metadata"]["continue"]) {
+                Some(token) => params = params.continue_token(token),
+                None => return Ok(selected),
+            }
+        }
+    }
+
+    async fn send(
+        &self,
+        subject: &(impl fmt::Display + Sync),
+        request: Result<http::Request<Vec<u8>>, kube::core::request::Error>,
+    ) -> Result<Value, ApiError> {
+        let unavailable = |cause: &str| ApiError::Unavailable(subject.to_string(), cause.into());
+        let Some(client) = &self.0 else {
+            return Err(unavailable("the claim's KubeProvider is not usable"));
+        };
+        let request =
+            request.map_err(|error| ApiError::Rejected(subject.to_string(), error.to_string()))?;
+        match tokio::time::timeout(REQUEST_TIMEOUT, client.request::<Value>(request)).await {
+            Ok(result) => result.map_err(|error| ApiError::new(subject, error)),
+            Err(_) => Err(unavailable("the API server did not answer in time")),
+        }
+    }
+}
+
+fn params() -> PatchParams {
+    PatchParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PatchParams::default()
+    }
+}
+
+/// Returns a string that is present and not empty.
+pub(crate) fn text(value: &Value) -> Option<&str> {
+    value.as_str().filter(|text| !text.is_empty())
+}
+
+/// Iterates over a list that may be absent.
+pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_cannot_change_the_path_of_a_request() {
+        let named = |namespace: &str, name: &str| Reference {
+            resource: GIT_REPOSITORY,
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        };
+        assert!(named("flux-system", "a.b-1").request().is_ok());
+        for (namespace, name) in [("..", "a"), ("a/b", "c"), ("a", "b?watch=1"), ("", "a")] {
+            assert!(named(namespace, name).request().is_err(), "{name}");
+        }
+    }
+}

@@ -1,0 +1,335 @@
+//! Decides which changes become Events, and words them. Pure.
+
+use branch::Occurrence;
+use crds::GitBranch;
+use crds::conditions::Reason;
+use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::Resource;
+use model::{GitBranchKey, Uid};
+
+use super::PendingEvent;
+use crate::convert::conditions;
+
+/// Builds the Event for a change of `Ready` or a new failure in it.
+pub(super) fn ready_event<K: Resource<DynamicType = ()>>(
+    object: &K,
+    before: &[Condition],
+    after: &[Condition],
+) -> Option<PendingEvent> {
+    let now = conditions::ready(after)?;
+    let before = conditions::ready(before);
+    let warning = is_failure(now, before);
+    let is_new_failure = warning && before.is_some_and(|before| before.reason != now.reason);
+    if before.is_some_and(|before| before.status == now.status) && !is_new_failure {
+        return None;
+    }
+    Some(PendingEvent {
+        about: object.object_ref(&()),
+        warning,
+        reason: now.reason.clone(),
+        message: now.message.clone(),
+    })
+}
+
+/// Returns whether `Ready` reports a failure, as opposed to progress or a wait for another object, which reports its
+/// own.
+fn is_failure(now: &Condition, before: Option<&Condition>) -> bool {
+    match Reason::from_word(&now.reason) {
+        _ if now.status == "True" => false,
+        Some(
+            Reason::Progressing
+            | Reason::Checking
+            | Reason::Reconciling
+            | Reason::NotChecked
+            | Reason::NotReady
+            | Reason::Rechecking
+            | Reason::AwaitingDiscovery
+            | Reason::InitialReplay
+            | Reason::ResumeReplay
+            | Reason::GitProviderNotReady
+            | Reason::GitBranchNotReady
+            | Reason::KubeProviderNotReady
+            | Reason::GitTargetNotReady
+            | Reason::NotReferenced
+            | Reason::Suspending
+            | Reason::Releasing,
+        ) => false,
+        // Objects that are applied together arrive in any order.
+        Some(
+            Reason::GitProviderNotFound
+            | Reason::GitBranchNotFound
+            | Reason::KubeProviderNotFound
+            | Reason::GitTargetNotFound
+            | Reason::NoResolvedTypes
+            | Reason::ApplierClaimNotFound
+            | Reason::ApplierNotFound
+            | Reason::NotBound,
+        ) => before.is_some_and(|before| before.status == "True"),
+        _ => true,
+    }
+}
+
+/// Builds the Event for a report from a branch writer or from the cleanup after one.
+pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) -> PendingEvent {
+    match occurrence {
+        Occurrence::Published {
+            commit,
+            branch,
+            subject,
+            objects,
+            count,
+            ..
+        } => {
+            let mut shown: Vec<String> = objects.iter().take(5).map(ToString::to_string).collect();
+            if *count == 0 {
+                shown.push("no changes".to_owned());
+            } else if *count > shown.len() {
+                shown.push(format!("and {} more", count - shown.len()));
+            }
+            PendingEvent {
+                about,
+                warning: false,
+                reason: "Committed".to_owned(),
+                message: format!(
+                    "commit {} on {branch} ({subject}): {}",
+                    commit.short(),
+                    shown.join(", ")
+                ),
+            }
+        }
+        Occurrence::Overwritten {
+            commit,
+            overwritten,
+            ..
+        } => PendingEvent {
+            about,
+            warning: true,
+            reason: "CommitOverwritten".to_owned(),
+            message: format!(
+                "commit {} replaced changes that commit {} made to {} and that were not seen applied to the cluster; \
+                 the live object wins, so apply them again if they are still wanted",
+                commit.short(),
+                overwritten.commit.short(),
+                overwritten.path
+            ),
+        },
+        Occurrence::Refused { refusal, target } => {
+            let hint = crate::git_target::refusal_hint::of(target);
+            let object = refusal
+                .object
+                .as_ref()
+                .map(|id| format!("{id}: "))
+                .unwrap_or_default();
+            PendingEvent {
+                about,
+                warning: true,
+                reason: refusal.code.as_str().to_owned(),
+                message: format!("{object}{refusal}{hint}"),
+            }
+        }
+        Occurrence::GivenUp { count, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: "WritesDropped".to_owned(),
+            message: format!(
+                "{count} accepted changes were not published before the GitBranch was deleted; they are still in the cluster, and a target on another GitBranch will mirror them again, without their authors"
+            ),
+        },
+    }
+}
+
+/// A GitBranch that is gone can still be named.
+pub(super) fn branch_reference(branch: &GitBranchKey, uid: &Uid) -> ObjectReference {
+    ObjectReference {
+        api_version: Some(GitBranch::api_version(&()).into_owned()),
+        kind: Some(GitBranch::kind(&()).into_owned()),
+        namespace: Some(branch.namespace.as_str().to_owned()),
+        name: Some(branch.name.as_str().to_owned()),
+        uid: Some(uid.as_str().to_owned()),
+        ..ObjectReference::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+    use model::{
+        Actor, BranchName, CommitId, IssueKind, Location, Refusal, RefusalCode, RefusalScope,
+        RepoPath, ResourceId, TargetKey, TypeId,
+    };
+
+    use super::*;
+    use crate::place::NamespacedName;
+
+    fn target() -> TargetKey {
+        TargetKey::from(&NamespacedName::named("team-a", "apps").unwrap())
+    }
+
+    fn config_map(name: &str) -> ResourceId {
+        ResourceId {
+            type_id: TypeId::new("", "configmaps"),
+            namespace: Some(target().namespace),
+            name: model::ObjectName::new(name).unwrap(),
+        }
+    }
+
+    #[test]
+    fn changes_that_went_with_their_branch_are_counted_for_whoever_asks_about_it() {
+        let branch = GitBranchKey::from(&NamespacedName::named("team-a", "live").unwrap());
+        let occurrence = Occurrence::GivenUp {
+            branch: branch.clone(),
+            uid: Uid::new("u").unwrap(),
+            count: 3,
+        };
+        let about = branch_reference(&branch, &Uid::new("u").unwrap());
+        assert_eq!(about.kind.as_deref(), Some("GitBranch"));
+        assert_eq!(
+            about.api_version.as_deref(),
+            Some("configbutler.ai/v1alpha3")
+        );
+        let pending = occurrence_event(&occurrence, about);
+        assert!(pending.warning && pending.message.starts_with("3 accepted changes"));
+    }
+
+    #[test]
+    fn a_commit_names_itself_its_branch_and_its_objects() {
+        let pending = occurrence_event(
+            &Occurrence::Published {
+                target: target(),
+                commit: CommitId::new("0123456789abcdef0123456789abcdef01234567").unwrap(),
+                branch: BranchName::new("main").unwrap(),
+                subject: "chore: sync 7 resources".to_owned(),
+                objects: (0..6)
+                    .map(|number| config_map(&format!("c{number}")))
+                    .collect(),
+                count: 7,
+            },
+            ObjectReference::default(),
+        );
+        assert!(!pending.warning);
+        assert_eq!(
+            pending.message,
+            "commit 0123456789ab on main (chore: sync 7 resources): configmaps team-a/c0, configmaps \
+             team-a/c1, configmaps team-a/c2, configmaps team-a/c3, configmaps team-a/c4, and 2 more"
+        );
+    }
+
+    #[test]
+    fn a_refusal_names_the_object_the_reason_and_the_remedy() {
+        let refusal = Refusal {
+            code: RefusalCode::EncryptionNotConfigured,
+            issue: None,
+            scope: RefusalScope::Object,
+            object: Some(config_map("x")),
+            at: None,
+            actor: Actor::Platform,
+            message: "a sensitive object needs encryption".to_owned(),
+            remedy: "set spec.encryption".to_owned(),
+        };
+        let pending = occurrence_event(
+            &Occurrence::Refused {
+                target: target(),
+                refusal,
+            },
+            ObjectReference::default(),
+        );
+        assert_eq!(
+            (pending.warning, pending.reason.as_str()),
+            (true, "EncryptionNotConfigured")
+        );
+        assert!(
+            pending.message.starts_with("configmaps team-a/x: "),
+            "{}",
+            pending.message
+        );
+        assert!(
+            pending
+                .message
+                .contains("set spec.encryption; see kubectl get refusal"),
+            "{}",
+            pending.message
+        );
+    }
+
+    #[test]
+    fn a_refused_folder_names_the_issue_the_file_and_the_remedy() {
+        let refusal = Refusal {
+            code: RefusalCode::UnsupportedContent,
+            issue: Some(IssueKind::InvalidYaml),
+            scope: RefusalScope::Folder,
+            object: None,
+            at: Some(Location {
+                path: RepoPath::new("apps/broken.yaml").unwrap(),
+                line: Some(3),
+                field: None,
+            }),
+            actor: Actor::Author,
+            message: "the file does not parse".to_owned(),
+            remedy: "mend the file, or list it in .gittargetignore".to_owned(),
+        };
+        let about = ObjectReference {
+            kind: Some("GitTarget".to_owned()),
+            ..ObjectReference::default()
+        };
+        let pending = occurrence_event(
+            &Occurrence::Refused {
+                target: target(),
+                refusal,
+            },
+            about.clone(),
+        );
+        assert_eq!(
+            (pending.about, pending.warning, pending.reason.as_str()),
+            (about, true, "UnsupportedContent")
+        );
+        assert_eq!(
+            pending.message,
+            "invalid-yaml: apps/broken.yaml:3: the file does not parse; mend the file, or list it in \
+             .gittargetignore; see kubectl get refusal -n team-a --field-selector spec.gitTarget=apps -o yaml"
+        );
+    }
+
+    #[test]
+    fn a_flip_of_ready_or_a_new_failure_is_an_event_and_only_failures_warn() {
+        let condition = |status: &str, reason: &str| Condition {
+            type_: "Ready".to_owned(),
+            status: status.to_owned(),
+            reason: reason.to_owned(),
+            message: String::new(),
+            observed_generation: None,
+            last_transition_time: Time(jiff::Timestamp::UNIX_EPOCH),
+        };
+        let object = k8s_openapi::api::core::v1::ConfigMap::default();
+        let pending = |before: &[Condition], after: Condition| {
+            ready_event(&object, before, &[after]).map(|pending| (pending.warning, pending.reason))
+        };
+        assert_eq!(
+            pending(&[], condition("True", "Succeeded")),
+            Some((false, "Succeeded".to_owned()))
+        );
+        let failing = [condition("False", "A")];
+        assert_eq!(pending(&failing, condition("False", "A")), None);
+        assert_eq!(pending(&failing, condition("False", "Progressing")), None);
+        for reason in ["Progressing", "GitBranchNotReady", "GitBranchNotFound"] {
+            let starting = condition("False", reason);
+            assert_eq!(
+                pending(&[], starting.clone()),
+                Some((false, reason.to_owned()))
+            );
+            assert_eq!(
+                pending(&[starting], condition("False", "B")),
+                Some((true, "B".to_owned()))
+            );
+        }
+        assert_eq!(
+            pending(&failing, condition("True", "Succeeded")),
+            Some((false, "Succeeded".to_owned()))
+        );
+        let fine = [condition("True", "Succeeded")];
+        assert_eq!(
+            pending(&fine, condition("False", "A")),
+            Some((true, "A".to_owned()))
+        );
+    }
+}
