@@ -10,7 +10,7 @@ use rcgen::{
     Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SanType,
 };
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, DnsName, ServerName, UnixTime};
+use rustls_pki_types::{CertificateDer, DnsName, PrivateKeyDer, ServerName, UnixTime};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::names::ServiceName;
@@ -38,6 +38,11 @@ impl ServingNames {
             format!("{name}.{namespace}.svc.{cluster_domain}"),
             "localhost".to_owned(),
         ])
+    }
+
+    /// Returns the name for a certificate that belongs to no Service.
+    pub fn localhost() -> Self {
+        Self(vec!["localhost".to_owned()])
     }
 
     pub fn as_slice(&self) -> &[String] {
@@ -209,6 +214,16 @@ pub fn expiry(pem: &str) -> Option<Timestamp> {
     let der = first_certificate(pem)?;
     let (_, certificate) = X509Certificate::from_der(&der).ok()?;
     Timestamp::from_second(certificate.validity().not_after.timestamp()).ok()
+}
+
+/// Returns whether a chain and a key, both PEM, can be served together.
+pub fn is_usable(chain: &str, key: &Secret<String>) -> bool {
+    let key = PrivateKeyDer::from_pem_slice(key.expose().as_bytes());
+    let (Some(leaf), Ok(key)) = (first_certificate(chain), key) else {
+        return false;
+    };
+    let provider = rustls::crypto::ring::default_provider();
+    rustls::sign::CertifiedKey::from_der(vec![leaf], key, &provider).is_ok()
 }
 
 fn authority_params(now: Timestamp) -> CertificateParams {

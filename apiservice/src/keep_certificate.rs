@@ -8,17 +8,18 @@ use k8s_openapi::api::core::v1::Secret as SecretObject;
 use kube::Api;
 use kube::api::PostParams;
 use model::Secret;
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::certificate::{
-    IssueError, Material, Renewal, ServingNames, evaluate, expiry, make_all, make_leaf,
+    IssueError, Material, Renewal, ServingNames, evaluate, expiry, is_usable, make_all, make_leaf,
 };
 use crate::names::SecretName;
 use crate::stored::{read_material, read_provided, write_material};
 
-/// How often the Secret is read. Polling needs only the `get` permission.
-const POLL_INTERVAL: Duration = Duration::from_secs(30);
+/// How often the Secret is read. Polling needs only the `get` permission. After a renewal, replicas cannot forward
+/// requests to each other for at most this long.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// The retry delay until the first certificate is published. It is short because nothing can be served before.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 /// Attempts when another process writes the Secret concurrently.
@@ -31,7 +32,7 @@ pub struct Serving {
     pub chain: String,
     /// Its key, PEM.
     pub key: Secret<String>,
-    /// The CA bundle for the APIService, PEM. If absent, the cluster's own roots are used.
+    /// The CA bundle for the APIService, PEM. If absent, its bundle is left as it is.
     pub ca_bundle: Option<String>,
     /// The expiry of the certificate.
     pub expires: Option<Timestamp>,
@@ -49,12 +50,15 @@ pub enum TlsMode {
 /// Receives the current certificate.
 pub type CertificateReader = watch::Receiver<Option<Arc<Serving>>>;
 
-/// Maintains the serving certificate in one Secret.
+/// Maintains the serving certificate in one Secret. Clones publish to the same readers.
+#[derive(Clone)]
 pub struct CertificateKeeper {
     api: Api<SecretObject>,
     secret: SecretName,
     mode: TlsMode,
     publisher: watch::Sender<Option<Arc<Serving>>>,
+    /// Held during a poll, so that an older certificate is never published after a newer one.
+    polling: Arc<Mutex<()>>,
 }
 
 /// The certificate could not be loaded or stored.
@@ -78,8 +82,11 @@ pub enum KeepError {
     #[error("repeated conflicts updating Secret {secret}, trying again later")]
     Contended { secret: SecretName },
     /// An externally managed Secret lacks the certificate or the key.
-    #[error("Secret {secret} is missing tls.crt or tls.key")]
+    #[error("Secret {secret} does not exist or is missing tls.crt or tls.key")]
     Incomplete { secret: SecretName },
+    /// An externally managed Secret has a certificate and a key that cannot be served.
+    #[error("tls.crt and tls.key of Secret {secret} are not a PEM certificate and its key")]
+    Unusable { secret: SecretName },
     /// A certificate could not be issued.
     #[error(transparent)]
     Issue(#[from] IssueError),
@@ -94,6 +101,7 @@ impl CertificateKeeper {
             secret,
             mode,
             publisher: watch::Sender::new(None),
+            polling: Arc::default(),
         }
     }
 
@@ -125,7 +133,8 @@ impl CertificateKeeper {
     }
 
     /// Loads, renews if due, publishes if it differs.
-    async fn poll(&self) -> Result<(), KeepError> {
+    pub(crate) async fn poll(&self) -> Result<(), KeepError> {
+        let _polling = self.polling.lock().await;
         let serving = match &self.mode {
             TlsMode::SelfManaged(names) => {
                 let material = self.load_or_make(names).await?;
@@ -143,6 +152,10 @@ impl CertificateKeeper {
                         secret: self.secret.clone(),
                     }
                 })?;
+                if !is_usable(&provided.chain, &provided.key) {
+                    let secret = self.secret.clone();
+                    return Err(KeepError::Unusable { secret });
+                }
                 Serving {
                     expires: expiry(&provided.chain),
                     chain: provided.chain,

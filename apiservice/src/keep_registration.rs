@@ -1,4 +1,4 @@
-//! Keeps the registration true while the process serves, and removes it when it stops.
+//! Keeps the registration true while the process serves, and removes it when the last replica stops.
 
 use std::time::{Duration, Instant};
 
@@ -12,8 +12,9 @@ use tokio::sync::mpsc::Sender;
 use tokio_util::sync::CancellationToken;
 
 use crate::availability::{Availability, Step, Tracker, why_unavailable};
-use crate::keep_certificate::CertificateReader;
+use crate::keep_certificate::{CertificateKeeper, CertificateReader};
 use crate::registration::{RegistrationMode, RegistrationPlan, Repair};
+use crate::replicas::{self, Replicas};
 
 /// The pause after a failure, and between looks for an object that somebody else must create.
 const RETRY: Duration = Duration::from_secs(2);
@@ -22,6 +23,8 @@ const WATCH_SECONDS: u32 = 290;
 /// The pause between two looks while the object goes.
 const REMOVAL_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// The shortest time between two repairs, because replicas with different settings undo each other's.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the withdrawal of an unreachable registration may take.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -32,6 +35,25 @@ pub struct RegistrationKeeper {
     field_manager: &'static str,
     /// How long the APIService may be unavailable, and who is notified of changes.
     availability: Option<(Duration, Sender<Availability>)>,
+    replicas: Option<Replicas>,
+    certificates: Option<CertificateKeeper>,
+}
+
+/// The state of the registration after this process has left.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Departure {
+    /// It is gone.
+    Removed,
+    /// It stays, for another replica or because the chart owns it.
+    Kept,
+}
+
+/// What [`RegistrationKeeper::run`] remembers between rounds.
+#[derive(Default)]
+struct History {
+    tracker: Option<Tracker>,
+    repaired_at: Option<Instant>,
+    has_pruned: bool,
 }
 
 /// The registration could not be removed, and a server that is gone while it is still registered
@@ -63,6 +85,8 @@ impl RegistrationKeeper {
             plan,
             field_manager,
             availability: None,
+            replicas: None,
+            certificates: None,
         }
     }
 
@@ -77,15 +101,30 @@ impl RegistrationKeeper {
         self
     }
 
+    /// Lists this process on a registration of our own, so that other replicas leave it in place when they stop.
+    #[must_use]
+    pub fn among(mut self, replicas: Replicas) -> Self {
+        self.replicas = Some(replicas).filter(|_| self.plan.mode == RegistrationMode::SelfManaged);
+        self
+    }
+
+    /// Reads the certificate again before each repair, because another replica may have written a newer CA bundle.
+    #[must_use]
+    pub fn refreshing(mut self, certificates: CertificateKeeper) -> Self {
+        self.certificates = Some(certificates);
+        self
+    }
+
     /// Keeps the registration true until cancelled. Start it when the server is ready to be called,
     /// not before: an object that leads nowhere spoils discovery for the whole cluster.
     pub async fn run(&self, mut certificate: CertificateReader, cancel: CancellationToken) {
-        let mut tracker = self
-            .availability
-            .as_ref()
-            .map(|(timeout, _)| Tracker::new(*timeout));
+        let availability = self.availability.as_ref();
+        let mut history = History {
+            tracker: availability.map(|(timeout, _)| Tracker::new(*timeout)),
+            ..History::default()
+        };
         while !cancel.is_cancelled() {
-            let reconcile_once = self.reconcile_once(&mut certificate, tracker.as_mut());
+            let reconcile_once = self.reconcile_once(&mut certificate, &mut history);
             if let Some(Err(error)) = cancel.run_until_cancelled(reconcile_once).await {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
@@ -95,6 +134,78 @@ impl RegistrationKeeper {
                 let _elapsed = cancel.run_until_cancelled(tokio::time::sleep(RETRY)).await;
             }
         }
+    }
+
+    /// Removes the object unless another replica is ready. This process must fail its own readiness probe by now, so
+    /// that two replicas which stop together do not rely on each other.
+    pub async fn leave(&self, within: Duration) -> Result<Departure, RemovalError> {
+        let deadline = Instant::now() + within;
+        let handed_over = tokio::time::timeout(within * 2 / 3, self.hand_over());
+        if self.plan.mode != RegistrationMode::SelfManaged || handed_over.await == Ok(true) {
+            return Ok(Departure::Kept);
+        }
+        self.remove(deadline.saturating_duration_since(Instant::now()))
+            .await?;
+        Ok(Departure::Removed)
+    }
+
+    /// Returns whether another replica is ready, and if so takes this one off the list.
+    async fn hand_over(&self) -> bool {
+        let Some(replicas) = &self.replicas else {
+            return false;
+        };
+        let Ok(seen) = self.api.get(&self.plan.api.object_name()).await else {
+            return false;
+        };
+        let [ready, _] = replicas.probe_others(&seen).await;
+        if ready.is_empty() {
+            return false;
+        }
+        tracing::info!(?ready, "leaving the APIService to the other replicas");
+        if let Err(error) = self.merge(&replicas::patch(&[], &[replicas.own])).await {
+            tracing::debug!(%error, "cannot remove this replica from the APIService");
+        }
+        true
+    }
+
+    /// Adds this process to the replicas, and returns the updated object.
+    async fn join(
+        &self,
+        mut current: APIService,
+        history: &mut History,
+    ) -> kube::Result<APIService> {
+        let Some(replicas) = &self.replicas else {
+            return Ok(current);
+        };
+        if !replicas.is_listed(&current) {
+            current = self.merge(&replicas::patch(&[replicas.own], &[])).await?;
+        }
+        // Only once: replicas that cannot reach each other would never stop.
+        if !std::mem::replace(&mut history.has_pruned, true) {
+            let [_, gone] = replicas.probe_others(&current).await;
+            if !gone.is_empty() {
+                current = self.merge(&replicas::patch(&[], &gone)).await?;
+            }
+        }
+        Ok(current)
+    }
+
+    async fn merge(&self, patch: &serde_json::Value) -> kube::Result<APIService> {
+        let params = PatchParams {
+            field_manager: Some(self.field_manager.into()),
+            ..PatchParams::default()
+        };
+        let name = self.plan.api.object_name();
+        self.api.patch(&name, &params, &Patch::Merge(patch)).await
+    }
+
+    /// Returns whether the Secret has another certificate than the reader has seen.
+    async fn is_outdated(&self, certificate: &CertificateReader) -> bool {
+        if let Some(certificates) = &self.certificates {
+            // The certificate's own loop reports a failure.
+            certificates.poll().await.ok();
+        }
+        certificate.has_changed().unwrap_or(false)
     }
 
     /// Removes the object and waits until it is gone. Does nothing to an object of somebody else.
@@ -128,7 +239,7 @@ impl RegistrationKeeper {
     async fn reconcile_once(
         &self,
         certificate: &mut CertificateReader,
-        tracker: Option<&mut Tracker>,
+        history: &mut History,
     ) -> Result<(), kube::Error> {
         let Some(serving) = certificate.borrow_and_update().clone() else {
             self.wait_for_certificate(certificate).await;
@@ -136,10 +247,19 @@ impl RegistrationKeeper {
         };
         let name = self.plan.api.object_name();
         let seen = self.api.get_opt(&name).await?;
-        let current = match self
+        let repair = self
             .plan
-            .evaluate(seen.as_ref(), serving.ca_bundle.as_deref())
-        {
+            .evaluate(seen.as_ref(), serving.ca_bundle.as_deref());
+        if seen.is_some() && repair != Repair::None {
+            if let Some(last) = history.repaired_at.take() {
+                tokio::time::sleep_until((last + REPAIR_INTERVAL).into()).await;
+            }
+            if self.is_outdated(certificate).await {
+                return Ok(());
+            }
+            history.repaired_at = Some(Instant::now());
+        }
+        let current = match repair {
             Repair::None => seen,
             Repair::Wait => None,
             Repair::Apply(object) => {
@@ -152,26 +272,19 @@ impl RegistrationKeeper {
                 Some(applied)
             }
             Repair::Patch(patch) => {
-                let params = PatchParams {
-                    field_manager: Some(self.field_manager.into()),
-                    ..PatchParams::default()
-                };
-                let patched = self
-                    .api
-                    .patch(&name, &params, &Patch::Merge(&patch))
-                    .await?;
+                let patched = self.merge(&patch).await?;
                 tracing::info!(apiservice = name, "updated the caBundle of the APIService");
                 Some(patched)
             }
         };
-        let Some((version, current)) =
-            current.and_then(|object| Some((object.resource_version()?, object)))
-        else {
+        let Some(current) = current else {
             tokio::time::sleep(RETRY).await;
             return Ok(());
         };
+        let current = self.join(current, history).await?;
+        let version = current.resource_version().unwrap_or_default();
         let cause = why_unavailable(&current);
-        let step = tracker.map_or(Step::Wait, |tracker| {
+        let step = history.tracker.as_mut().map_or(Step::Wait, |tracker| {
             tracker.observe(cause.is_none(), Instant::now())
         });
         let deadline = match step {

@@ -48,10 +48,12 @@ pub enum Repair {
 }
 
 impl RegistrationPlan {
-    /// Compares the observed object with the plan. The CA bundle is PEM; without one the cluster's own roots are
-    /// used.
+    /// Compares the observed object with the plan. The CA bundle is PEM; without one, whatever the object has is
+    /// kept.
     pub fn evaluate(&self, seen: Option<&APIService>, ca_bundle: Option<&str>) -> Repair {
-        let desired = self.desired(ca_bundle);
+        let present = seen.and_then(|seen| seen.spec.as_ref()?.ca_bundle.as_ref());
+        let present = present.and_then(|bundle| str::from_utf8(&bundle.0).ok());
+        let desired = self.desired(ca_bundle.or(present));
         match (self.mode, seen) {
             (RegistrationMode::SelfManaged, Some(seen)) if is_true(seen, &desired) => Repair::None,
             (RegistrationMode::SelfManaged, _) => Repair::Apply(Box::new(desired)),
@@ -218,5 +220,10 @@ mod tests {
         );
         rendered.spec.as_mut().unwrap().ca_bundle = Some(ByteString(b"pem".to_vec()));
         assert_eq!(plan.evaluate(Some(&rendered), Some("pem")), Repair::None);
+        assert_eq!(
+            plan.evaluate(Some(&rendered), None),
+            Repair::None,
+            "an injected bundle stays"
+        );
     }
 }

@@ -30,7 +30,7 @@ pub struct Provided {
     pub chain: String,
     /// Its key, PEM.
     pub key: Secret<String>,
-    /// The CA bundle, PEM. If absent, the cluster's own roots are used.
+    /// The CA bundle, PEM. If absent, the APIService's bundle is left as it is.
     pub authorities: Option<String>,
 }
 

@@ -95,7 +95,12 @@ pub fn authenticate(
             None => {}
         }
     }
-    if direct && let Some(token) = bearer_token(presented.headers) {
+    if direct
+        && let Some(token) = presented
+            .headers
+            .get(AUTHORIZATION)
+            .and_then(BearerToken::parse)
+    {
         return Authentication::TokenPresented(token);
     }
     let refused = !errors.is_empty() || presented.headers.contains_key(AUTHORIZATION);
@@ -272,11 +277,4 @@ fn common_name(certificate: &X509Certificate<'_>) -> String {
     last.and_then(|name| name.as_str().ok())
         .unwrap_or_default()
         .to_owned()
-}
-
-fn bearer_token(headers: &HeaderMap) -> Option<BearerToken> {
-    let value = headers.get(AUTHORIZATION)?.to_str().ok()?;
-    let (scheme, token) = value.trim().split_once(' ')?;
-    let token = token.trim();
-    (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty()).then(|| BearerToken::new(token))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// The administrators' group. Its members are authorized without an access review.
@@ -12,7 +13,7 @@ const UNAUTHENTICATED: &str = "system:unauthenticated";
 const ANONYMOUS: &str = "system:anonymous";
 
 /// The identity of a caller, as access reviews take it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct UserInfo {
     /// The user's name.
     pub name: String,
@@ -57,6 +58,13 @@ impl BearerToken {
     /// Wraps the token.
     pub fn new(token: impl Into<String>) -> Self {
         Self(token.into())
+    }
+
+    /// Reads the value of an `Authorization` header.
+    pub fn parse(header: &http::HeaderValue) -> Option<Self> {
+        let (scheme, token) = header.to_str().ok()?.trim().split_once(' ')?;
+        let token = token.trim();
+        (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty()).then(|| Self::new(token))
     }
 
     /// Returns the token, for the review alone.

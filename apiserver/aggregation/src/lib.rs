@@ -10,7 +10,8 @@
 //! request into values; [`answer`] (with [`reads`], [`paging`], [`create`], [`table`], [`discovery`],
 //! [`openapi`], [`status`]) and [`watch`] turn those values into a response. [`identity`], [`trust`],
 //! [`authenticate`], [`authorize`] and [`caller`] decide who asks and what they may see;
-//! [`kube_access`] asks the cluster. [`tls`] and [`server`] are the shell.
+//! [`kube_access`] asks the cluster. [`tls`] and [`server`] are the shell, and [`replica`]
+//! connects the replicas of one server.
 
 pub mod history;
 pub mod resource;
@@ -42,6 +43,7 @@ pub mod answer_cache;
 pub mod kube_access;
 
 pub mod health;
+pub mod replica;
 pub mod server;
 pub mod tls;
 
@@ -50,6 +52,7 @@ pub use caller::{Caller, Permission, Restricted};
 pub use health::Check;
 pub use identity::UserInfo;
 pub use kube_access::KubeAccess;
+pub use replica::Leader;
 pub use resource::{ApiGroup, Column, ColumnType, Definition, Resource, Scope, Verb};
 pub use server::{ApiServer, Limits, Parts, ServeError};
 pub use snapshot::{Object, ObjectKey, Revisions, Snapshot, SnapshotPublisher, SnapshotReader};

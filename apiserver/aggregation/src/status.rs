@@ -242,6 +242,14 @@ impl Status {
         Self::new(503, "ServiceUnavailable", message)
     }
 
+    /// This replica cannot pass the request to the leader. Clients retry by themselves.
+    pub fn no_leader(message: impl Into<String>) -> Self {
+        Self::unavailable(message).with_details(Details {
+            retry_after_seconds: Some(1),
+            ..Details::default()
+        })
+    }
+
     /// The version asked for is newer than anything known here.
     pub fn version_too_large(requested: u64, current: u64) -> Self {
         let message =

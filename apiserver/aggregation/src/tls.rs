@@ -57,6 +57,10 @@ impl ServingCertificate {
     pub fn is_installed(&self) -> bool {
         self.0.load().is_some()
     }
+
+    pub(crate) fn current(&self) -> Option<Arc<CertifiedKey>> {
+        self.0.load_full()
+    }
 }
 
 impl ResolvesServerCert for ServingCertificate {

@@ -6,9 +6,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -73,14 +73,15 @@ async fn connect(
     shutdown: CancellationToken,
 ) {
     let Some(acceptor) = acceptor else {
-        return serve_http(stream, &[], &endpoint, &shutdown).await;
+        return serve_http(stream, &[], false, &endpoint, &shutdown).await;
     };
     let handshake = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await;
     match handshake.unwrap_or_else(|elapsed| Err(elapsed.into())) {
         Ok(stream) => {
             let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
             let sender = chain.first().map(subject_names).unwrap_or_default();
-            serve_http(stream, &sender, &endpoint, &shutdown).await;
+            let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+            serve_http(stream, &sender, is_http2, &endpoint, &shutdown).await;
         }
         Err(error) => {
             endpoint.metrics.handshake_errors.with([]).inc();
@@ -92,21 +93,34 @@ async fn connect(
 }
 
 async fn serve_http(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
+    stream: impl AsyncRead + AsyncWrite + Unpin + 'static,
     sender: &[String],
+    is_http2: bool,
     endpoint: &Arc<Endpoint>,
     shutdown: &CancellationToken,
 ) {
     let sender: Arc<[String]> = sender.into();
-    let service = service_fn(|request| {
-        let answer = Arc::clone(endpoint).answer(request, Arc::clone(&sender));
+    let served = Arc::clone(endpoint);
+    let service = service_fn(move |request| {
+        let answer = Arc::clone(&served).answer(request, Arc::clone(&sender));
         async move { Ok::<_, Infallible>(answer.await) }
     });
-    let connection = http1::Builder::new()
+    let mut builder = auto::Builder::new(TokioExecutor::new());
+    builder
+        .http1()
         .timer(TokioTimer::new())
         .header_read_timeout(endpoint.settings.idle_timeout)
-        .max_buf_size(READ_BUFFER_BYTES)
-        .serve_connection(TokioIo::new(stream), service);
+        .max_buf_size(READ_BUFFER_BYTES);
+    builder
+        .http2()
+        .timer(TokioTimer::new())
+        .keep_alive_interval(endpoint.settings.idle_timeout);
+    let builder = if is_http2 {
+        builder.http2_only()
+    } else {
+        builder.http1_only()
+    };
+    let connection = builder.serve_connection(TokioIo::new(stream), service);
     let mut connection = pin!(connection);
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,

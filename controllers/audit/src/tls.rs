@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use prometheus::IntGauge;
 use rustls::crypto::ring;
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
@@ -33,7 +34,16 @@ pub struct TlsError {
 pub struct Tls {
     files: TlsFiles,
     contents: Result<[Vec<u8>; 3], TlsError>,
-    acceptor: TlsAcceptor,
+    loaded: Loaded,
+    http2: bool,
+    expiry: Option<IntGauge>,
+}
+
+/// A usable set of files.
+struct Loaded {
+    config: ServerConfig,
+    /// The expiry of the serving certificate, in seconds since 1970.
+    expires: Option<i64>,
 }
 
 impl Tls {
@@ -44,14 +54,42 @@ impl Tls {
     pub fn load(files: TlsFiles) -> Result<Self, TlsError> {
         let contents = files.read()?;
         Ok(Self {
-            acceptor: files.acceptor(&contents)?,
+            loaded: files.parse(&contents)?,
             contents: Ok(contents),
             files,
+            http2: false,
+            expiry: None,
         })
     }
 
+    /// Sets whether HTTP/2 is offered.
+    #[must_use]
+    pub fn with_http2(mut self, http2: bool) -> Self {
+        self.http2 = http2;
+        self
+    }
+
+    /// Keeps the gauge at the expiry of the certificate that is served.
+    #[must_use]
+    pub fn reporting_expiry_to(mut self, gauge: IntGauge) -> Self {
+        self.expiry = Some(gauge);
+        self.report_expiry();
+        self
+    }
+
+    fn report_expiry(&self) {
+        if let (Some(gauge), Some(expires)) = (&self.expiry, self.loaded.expires) {
+            gauge.set(expires);
+        }
+    }
+
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
-        self.acceptor.clone()
+        let mut config = self.loaded.config.clone();
+        config
+            .alpn_protocols
+            .extend(self.http2.then(|| b"h2".to_vec()));
+        config.alpn_protocols.push(b"http/1.1".to_vec());
+        TlsAcceptor::from(Arc::new(config))
     }
 
     /// Picks up changed files. While they are unusable, as in the middle of a rotation, the previous ones stay in use.
@@ -61,9 +99,10 @@ impl Tls {
             return;
         }
         let read = contents.as_ref().map_err(TlsError::clone);
-        match read.and_then(|contents| self.files.acceptor(contents)) {
-            Ok(acceptor) => {
-                self.acceptor = acceptor;
+        match read.and_then(|contents| self.files.parse(contents)) {
+            Ok(loaded) => {
+                self.loaded = loaded;
+                self.report_expiry();
                 tracing::info!("reloaded the certificates of the audit listener");
             }
             Err(error) => tracing::warn!(%error, "keeping the previous audit certificates"),
@@ -82,9 +121,13 @@ impl TlsFiles {
         ])
     }
 
-    fn acceptor(&self, [chain, key, ca]: &[Vec<u8>; 3]) -> Result<TlsAcceptor, TlsError> {
+    fn parse(&self, [chain, key, ca]: &[Vec<u8>; 3]) -> Result<Loaded, TlsError> {
         let provider = Arc::new(ring::default_provider());
         let chain = certificates(&self.certificate, chain)?;
+        let leaf = chain
+            .first()
+            .and_then(|leaf| x509_parser::parse_x509_certificate(leaf).ok());
+        let expires = leaf.map(|(_, leaf)| leaf.validity().not_after.timestamp());
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|_| invalid(&self.key, "it holds no PEM private key"))?;
         let mut roots = RootCertStore::empty();
@@ -95,15 +138,14 @@ impl TlsFiles {
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())
             .build()
             .map_err(|error| invalid(&self.client_ca, error))?;
-        let mut config = ServerConfig::builder_with_provider(provider)
+        let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .and_then(|builder| {
                 let builder = builder.with_client_cert_verifier(verifier);
                 builder.with_single_cert(chain, key)
             })
             .map_err(|error| invalid(&self.certificate, error))?;
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(TlsAcceptor::from(Arc::new(config)))
+        Ok(Loaded { config, expires })
     }
 }
 

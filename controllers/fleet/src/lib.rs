@@ -24,4 +24,5 @@ pub use order::{
     BranchOrder, BranchSigning, BranchWriter, FleetGone, FleetHandle, MirrorOrder, RemoteFactory,
     SigningSource, SourceOrder, TargetEncryption,
 };
+pub use stores::discard_journals;
 pub use supervisor::{Fleet, Settings};

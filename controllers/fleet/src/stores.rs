@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use branch::journal::Left;
 use model::Uid;
 
 /// Name prefix of a directory that is being removed. No UID starts with it.
@@ -59,6 +60,21 @@ pub(crate) fn is_journal(data_dir: &Path, path: &Path) -> bool {
         .extension()
         .is_some_and(|kind| kind == "lock" || kind == "new");
     path.parent() == Some(&journals(data_dir)) && !is_beside
+}
+
+/// Removes every journal of a data directory that no writer uses. Returns how many changes were not settled.
+///
+/// # Errors
+/// Fails if a journal cannot be listed or removed.
+pub fn discard_journals(data_dir: &Path) -> io::Result<u64> {
+    let mut unsettled = 0;
+    for path in leftovers_in(&journals(data_dir), &BTreeSet::new())? {
+        if is_journal(data_dir, &path) {
+            unsettled += Left::read(&path).map_or(0, |left| left.unsettled);
+            std::fs::remove_file(path)?;
+        }
+    }
+    Ok(unsettled)
 }
 
 /// Renames a store and returns its new path; `None` if it does not exist.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use board::{BranchView, Publisher, Reader, SourceView};
 use branch::cycle::{GitContext, Inspection};
-use branch::journal::{FileJournal, Journal, JournalKey, Owner};
+use branch::journal::{FileJournal, Journal, JournalKey, Owner, SharedJournals};
 use branch::shell::Dependencies;
 use branch::{BranchActor, BranchHandle, HostLimiter};
 use source::{SourceHandle, TypeCatalogView};
@@ -33,6 +33,8 @@ pub(crate) struct Lookups {
     pub(crate) catalogs: CatalogsByTarget,
     pub(crate) keys: Keys,
     pub(crate) fence: Option<Arc<dyn branch::cycle::Fence>>,
+    /// `None` keeps the journals in the data directory.
+    pub(crate) shared_journals: Option<SharedJournals>,
     pub(crate) mirrors: Mirrors,
     pub(crate) host_limiter: Arc<HostLimiter>,
 }
@@ -43,6 +45,7 @@ impl Default for Lookups {
             catalogs: CatalogsByTarget::default(),
             keys: Keys::default(),
             fence: None,
+            shared_journals: None,
             mirrors: Mirrors::default(),
             host_limiter: Arc::new(HostLimiter::new(
                 MAX_SESSIONS_PER_HOST,
@@ -111,7 +114,7 @@ pub(crate) fn enlist_branch(
             .branch_metrics
             .of(&order.identity.key, &order.provider),
         recorder: settings.recorder.clone(),
-        journal: Some(journal(order, settings, journal_key.reader())),
+        journal: Some(journal(order, settings, lookups, journal_key.reader())),
         disk_timeout: DISK_TIMEOUT,
         sensitivity: settings.source.sensitivity.clone(),
         host_limiter: Arc::clone(&lookups.host_limiter),
@@ -145,6 +148,7 @@ pub(crate) fn enlist_branch(
 fn journal(
     order: &BranchOrder,
     settings: &Settings,
+    lookups: &Lookups,
     key: Reader<Option<JournalKey>>,
 ) -> Box<dyn Journal> {
     let owner = Owner {
@@ -153,6 +157,9 @@ fn journal(
         repository: order.identity.repository.clone(),
         branch: order.identity.branch.clone(),
     };
+    if let Some(journals) = &lookups.shared_journals {
+        return Box::new(journals.open(owner, key));
+    }
     let path = stores::journal_of(&settings.data_dir, &order.uid);
     Box::new(FileJournal::with_key_of(&path, owner, key))
 }

@@ -9,6 +9,8 @@ pub struct Environment {
     pub pod_name: Option<String>,
     /// `POD_NAMESPACE`: the operator's own namespace.
     pub pod_namespace: Option<String>,
+    /// `POD_IP`: the address at which other replicas reach this one.
+    pub pod_ip: Option<String>,
     /// `REDIS_PASSWORD`.
     pub redis_password: Option<Secret<String>>,
     /// `BRANCH_BUFFER_MAX_SIZE`: used when the flag is not set.
@@ -16,7 +18,7 @@ pub struct Environment {
 }
 
 /// Names and meanings, in the order in which the reference shows them.
-pub const VARIABLES: [(&str, &str); 4] = [
+pub const VARIABLES: [(&str, &str); 5] = [
     (
         "POD_NAMESPACE",
         "The operator's own namespace. Needed to run; the chart sets it.",
@@ -24,6 +26,10 @@ pub const VARIABLES: [(&str, &str); 4] = [
     (
         "POD_NAME",
         "The name under which Events are reported. The chart sets it.",
+    ),
+    (
+        "POD_IP",
+        "The address at which other replicas reach listeners that are bound to every interface. The chart sets it.",
     ),
     (
         "REDIS_PASSWORD",
@@ -47,6 +53,7 @@ impl Environment {
         Self {
             pod_name: given("POD_NAME"),
             pod_namespace: given("POD_NAMESPACE"),
+            pod_ip: given("POD_IP"),
             redis_password: given("REDIS_PASSWORD").map(Secret::new),
             branch_buffer_max_size: given("BRANCH_BUFFER_MAX_SIZE"),
         }

@@ -12,6 +12,7 @@ mod leader_election;
 pub mod logging;
 pub mod metrics;
 pub mod process;
+mod redis_journal;
 pub mod servers;
 pub mod settings;
 pub mod wiring;

@@ -1,7 +1,8 @@
 //! The operator's own metric families, and the one place where every crate's families are registered.
 
-use board::metrics::{FamilyRow, FamilySpec, RegisterError, Registrar};
+use board::metrics::{Family, FamilyRow, FamilySpec, RegisterError, Registrar};
 use board::{DirectoryReader, DirectoryWriter};
+use prometheus::IntGauge;
 
 use crate::build_info;
 use crate::servers::{Check, Readiness};
@@ -24,10 +25,28 @@ const READY: FamilySpec<1> = FamilySpec {
     act: "A check stays 0 for minutes: the extension API has no endpoint, and namespaces cannot be deleted.",
 };
 
+const LEADER: FamilySpec<0> = FamilySpec {
+    name: "leader",
+    labels: [],
+    meaning: "1 on the replica that reconciles and pushes, 0 on a standby.",
+    act: "No replica has 1 for a minute: nothing is mirrored; read the Lease and the logs.",
+};
+
+const CERTIFICATE_EXPIRY: FamilySpec<1> = FamilySpec {
+    name: "certificate_expiry_timestamp_seconds",
+    labels: ["server"],
+    meaning: "When the serving certificate of a listener (`api`, `metrics`, `audit`) expires; absent for the self-signed one of metrics.",
+    act: "It is less than a week away: the certificate is not being renewed; see docs/certificates.md.",
+};
+
 /// The metrics of all crates, during registration.
 pub struct Metrics {
     /// Registers the metrics of the remaining components.
     pub registrar: Registrar,
+    /// Whether this process leads.
+    pub leader: IntGauge,
+    /// The expiry of each listener's certificate.
+    pub certificate_expiry: Family<IntGauge, 1>,
     /// The availability of the APIService.
     pub availability: AvailabilityMetrics,
     /// Metrics of the branch writers.
@@ -58,6 +77,8 @@ impl Metrics {
         let receiver = receiver::Metrics::register(&mut registrar)?;
         let source = source::Metrics::register(&mut registrar, directory)?;
         Ok(Self {
+            leader: registrar.gauge(LEADER)?.with([]),
+            certificate_expiry: registrar.gauge(CERTIFICATE_EXPIRY)?,
             attribution: attribution::Metrics::register(&mut registrar)?,
             audit: audit::Metrics::register(&mut registrar)?,
             registrar,

@@ -26,7 +26,7 @@ pub fn run(words: impl IntoIterator<Item = String>, environment: &Environment) -
     match parse(words, environment) {
         Parsed::Print(text) => print(&text),
         Parsed::Refuse(problems) => refuse(&problems),
-        Parsed::Act(line, not_built) => match line.command {
+        Parsed::Act(line) => match line.command {
             Some(Command::Docs { page: Page::Flags }) => print(&docs::flags()),
             Some(Command::Docs {
                 page: Page::Metrics,
@@ -38,7 +38,7 @@ pub fn run(words: impl IntoIterator<Item = String>, environment: &Environment) -
             Some(Command::Plan(arguments)) => offline::plan(&arguments),
             None => {
                 let started = logging::install(&line.flags.logging).and_then(|()| {
-                    let settings = Settings::new(&line.flags, environment, not_built)?;
+                    let settings = Settings::new(&line.flags, environment)?;
                     serve(settings)
                 });
                 match started {
@@ -58,13 +58,6 @@ fn serve(settings: Settings) -> anyhow::Result<()> {
         namespace = %settings.identity.namespace,
         "starting"
     );
-    for notice in &settings.not_built {
-        tracing::warn!(
-            flag = notice.flag,
-            instead = notice.instead,
-            "a flag has no effect yet"
-        );
-    }
     if rustls::crypto::ring::default_provider()
         .install_default()
         .is_err()

@@ -3,22 +3,25 @@
 //! No other crate reads a flag or variable. The input is already validated.
 
 mod attribution;
+mod redis;
 
 use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use model::{KubeProviderKey, Namespace, ObjectName, Sensitivity};
 
 pub use self::attribution::AttributionSettings;
+pub use self::redis::RedisAccess;
 use crate::environment::Environment;
-use crate::flags::api::{ApiFlags, Registration};
-use crate::flags::git::GitFlags;
+use crate::flags::Flags;
+use crate::flags::api::{ApiFlags, Registration, TlsMode};
+use crate::flags::git::{GitFlags, JournalStore};
 use crate::flags::leader_election::LeaderElectionFlags;
 use crate::flags::servers::ServerFlags;
 use crate::flags::source::SourceFlags;
 use crate::flags::value::{Listen, ServiceReference};
-use crate::flags::{Flags, NotBuilt};
 
 /// The default name of the Service and of the Event reporter.
 const PRODUCT: &str = "gitops-reverser";
@@ -46,8 +49,8 @@ pub struct Settings {
     pub commit_request_ttl: Duration,
     /// The Lease that chooses the working process; `None` works without one.
     pub lease: Option<LeaseSettings>,
-    /// Flags that were set but are not implemented.
-    pub not_built: Vec<NotBuilt>,
+    /// The Redis that keeps the journals; `None` keeps them in the data directory.
+    pub journal_redis: Option<RedisAccess>,
 }
 
 /// The identity of this process in the control cluster.
@@ -57,6 +60,19 @@ pub struct IdentitySettings {
     pub namespace: Namespace,
     /// The name under which events are reported.
     pub pod_name: String,
+    /// The Pod's IP address.
+    pub pod_ip: Option<IpAddr>,
+}
+
+impl IdentitySettings {
+    /// Returns the address at which other replicas reach a listener, if it is known.
+    pub(crate) fn advertised(&self, bound: SocketAddr) -> Option<SocketAddr> {
+        if bound.ip().is_unspecified() {
+            self.pod_ip.map(|ip| SocketAddr::new(ip, bound.port()))
+        } else {
+            Some(bound)
+        }
+    }
 }
 
 /// The Lease for leader election.
@@ -115,6 +131,10 @@ pub struct ApiSettings {
     pub listen: Listen,
     /// The Service in front of it.
     pub service: ServiceReference,
+    /// The issuer of the serving certificate.
+    pub tls_mode: TlsMode,
+    /// The Secret with the serving certificate, in the Service's namespace.
+    pub tls_secret: String,
     /// The component that registers the APIService.
     pub registration: Registration,
     /// How long it may be unavailable before that is reported.
@@ -130,8 +150,23 @@ pub struct ServerSettings {
     pub health: Listen,
     /// The address for push notices.
     pub receiver: Listen,
-    /// The address for metrics, served without authentication.
+    /// The address for metrics.
     pub metrics: Listen,
+    /// How metrics are protected.
+    pub metrics_security: MetricsSecurity,
+    /// Whether the TLS listeners for metrics and audit events offer HTTP/2.
+    pub http2: bool,
+}
+
+/// The protection of the metrics listener.
+#[derive(Debug, Clone)]
+pub enum MetricsSecurity {
+    /// Plain HTTP without authentication.
+    Insecure,
+    /// HTTPS with a self-signed certificate, and token and access reviews.
+    SelfSigned,
+    /// The same with the certificate and the key in these files.
+    Files([PathBuf; 2]),
 }
 
 impl Settings {
@@ -139,24 +174,23 @@ impl Settings {
     ///
     /// # Errors
     /// Returns the rule that `POD_NAMESPACE` breaks; the check of the flags has reported it before.
-    pub fn new(
-        flags: &Flags,
-        environment: &Environment,
-        not_built: Vec<NotBuilt>,
-    ) -> Result<Self, model::InvalidName> {
+    pub fn new(flags: &Flags, environment: &Environment) -> Result<Self, model::InvalidName> {
         let identity = identity(environment)?;
+        let journal_redis = (flags.git.journal == JournalStore::Redis)
+            .then(|| RedisAccess::new(flags, environment));
+        let uses_redis = journal_redis.is_some() || attribution::uses_redis(flags);
         Ok(Self {
             source: source(&flags.source),
             attribution: attribution::settings(flags, environment),
             resolver: None,
-            unused_redis: !flags.redis.redis_addr.is_empty() && !attribution::uses_redis(flags),
+            unused_redis: !flags.redis.redis_addr.is_empty() && !uses_redis,
             git: git(&flags.git),
             api: api(&flags.api, &identity)?,
             servers: servers(&flags.servers, &flags.ingress.receiver_bind_address),
             commit_request_ttl: flags.saves.commit_request_ttl,
             lease: lease(&flags.leader_election),
             identity,
-            not_built,
+            journal_redis,
         })
     }
 }
@@ -169,6 +203,7 @@ fn identity(environment: &Environment) -> Result<IdentitySettings, model::Invali
             .pod_name
             .clone()
             .unwrap_or_else(|| PRODUCT.to_owned()),
+        pod_ip: environment.pod_ip.as_ref().and_then(|ip| ip.parse().ok()),
     })
 }
 
@@ -209,6 +244,11 @@ fn api(flags: &ApiFlags, identity: &IdentitySettings) -> Result<ApiSettings, mod
     };
     Ok(ApiSettings {
         listen: flags.api_bind_address.clone(),
+        tls_mode: flags.api_tls_mode,
+        tls_secret: match flags.api_tls_secret.as_str() {
+            "" => format!("{}-api-tls", service.name),
+            name => name.to_owned(),
+        },
         service,
         registration: flags.api_registration,
         unavailable_timeout: flags.api_unavailable_timeout,
@@ -228,5 +268,14 @@ fn servers(flags: &ServerFlags, receiver: &Listen) -> ServerSettings {
         receiver: receiver.clone(),
         health: flags.health_probe_bind_address.clone(),
         metrics: flags.metrics_bind_address.clone(),
+        metrics_security: match &flags.metrics_cert_path {
+            _ if flags.metrics_insecure => MetricsSecurity::Insecure,
+            None => MetricsSecurity::SelfSigned,
+            Some(directory) => MetricsSecurity::Files(
+                [&flags.metrics_cert_name, &flags.metrics_cert_key]
+                    .map(|name| directory.join(name)),
+            ),
+        },
+        http2: flags.enable_http2,
     }
 }

@@ -9,6 +9,7 @@ use hyper::body::{Body as _, Incoming};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use crate::forward::{Destination, FORWARDED, forward};
 use crate::metrics::Metrics;
 use crate::payload::{self, Push};
 use crate::signature::{Sender, Token};
@@ -98,6 +99,7 @@ pub struct Handler<B> {
     limits: Limits,
     slots: Semaphore,
     metrics: Metrics,
+    destination: Box<dyn Fn() -> Destination + Send + Sync>,
 }
 
 /// The status code and the metric's outcome of a delivery that was not verified.
@@ -108,6 +110,7 @@ const STALE_PATH: Unverified = (StatusCode::NOT_FOUND, "stale_path");
 const TOO_LARGE: Unverified = (StatusCode::PAYLOAD_TOO_LARGE, "too_large");
 const OVERLOADED: Unverified = (StatusCode::TOO_MANY_REQUESTS, "overloaded");
 const INCOMPLETE: Unverified = (StatusCode::REQUEST_TIMEOUT, "incomplete");
+const NO_LEADER: Unverified = (StatusCode::SERVICE_UNAVAILABLE, "no_leader");
 
 impl<B: Backend> Handler<B> {
     /// Creates a handler.
@@ -117,12 +120,40 @@ impl<B: Backend> Handler<B> {
             limits,
             slots: Semaphore::new(limits.max_concurrent),
             metrics,
+            destination: Box::new(|| Destination::Local),
         }
     }
 
+    /// Asks for each delivery which replica handles it.
+    #[must_use]
+    pub fn routed_by(
+        mut self,
+        destination: impl Fn() -> Destination + Send + Sync + 'static,
+    ) -> Self {
+        self.destination = Box::new(destination);
+        self
+    }
+
     pub(crate) async fn handle(&self, request: Request<Incoming>) -> StatusCode {
+        let destination = (self.destination)();
+        if let Destination::Leader(leader) = destination
+            && !request.headers().contains_key(FORWARDED)
+        {
+            // The leader has one timeout for the body and one for the token.
+            let forwarded = timeout(self.limits.timeout * 2, forward(leader, request)).await;
+            let forwarded = forwarded.unwrap_or_else(|elapsed| Err(elapsed.into()));
+            return forwarded.unwrap_or_else(|error| {
+                tracing::debug!(%leader, %error, "cannot forward a push delivery to the leader");
+                self.metrics.count("", "", NO_LEADER.1);
+                NO_LEADER.0
+            });
+        }
         let (head, mut body) = request.into_parts();
-        let unverified = match self.deliver(&head, &mut body).await {
+        let delivered = match destination {
+            Destination::Local => self.deliver(&head, &mut body).await,
+            Destination::Leader(_) | Destination::Nowhere => Err(NO_LEADER),
+        };
+        let unverified = match delivered {
             Ok(status) => return status,
             Err(unverified) => unverified,
         };

@@ -7,7 +7,7 @@ const DELIVERIES: FamilySpec<3> = FamilySpec {
     name: "receiver_deliveries_total",
     labels: ["receiver_namespace", "receiver_name", "outcome"],
     meaning: "Push deliveries by outcome. Verified ones name their GitReceiver: woken, ignored, unknown_repository, \
-              unknown_branch, malformed. The others do not: rejected, stale_path, too_large, overloaded, incomplete.",
+              unknown_branch, malformed. The others do not: rejected, stale_path, too_large, overloaded, incomplete, no_leader (a standby could not forward it).",
     act: "rejected or stale_path grows: the webhook's URL or secret is out of date. unknown_repository grows: the host \
           uses another URL than the GitProvider.",
 };

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::Response;
+use http::header::{HeaderValue, RETRY_AFTER};
+use http::{Response, StatusCode};
 use http_body_util::Empty;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -62,6 +63,11 @@ async fn serve_connection<B: Backend>(stream: TcpStream, handler: Arc<Handler<B>
         async move {
             let mut response = Response::new(Empty::<Bytes>::new());
             *response.status_mut() = handler.handle(request).await;
+            if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+                response
+                    .headers_mut()
+                    .insert(RETRY_AFTER, HeaderValue::from_static("1"));
+            }
             Ok::<_, Infallible>(response)
         }
     });

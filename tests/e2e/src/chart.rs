@@ -108,6 +108,7 @@ fn environment(entries: &Value, release: &Release) -> Result<BTreeMap<String, St
             (Some(value), _) => value.to_owned(),
             (None, Some("metadata.name")) => format!("{}-0", release.name),
             (None, Some("metadata.namespace")) => release.namespace.clone(),
+            (None, Some("status.podIP")) => "127.0.0.1".to_owned(),
             (None, Some(other)) => bail!("{name} comes from {other}, which only a kubelet knows"),
             (None, None) if source["secretKeyRef"].is_object() => continue,
             (None, None) => bail!("{name} has no value"),

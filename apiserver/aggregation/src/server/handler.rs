@@ -24,12 +24,13 @@ use crate::health::{self, Check};
 use crate::identity::{MASTERS, UserInfo};
 use crate::list_options::ListOptions;
 use crate::negotiation::{self, Shape};
+use crate::replica::{self, Leader};
 use crate::resource::Verb;
 use crate::route::{HealthPath, Route};
 use crate::status::Status;
 use crate::watch::{Watch, WatchRequest};
 
-const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
+pub(super) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 /// Seconds between two log lines about refused credentials.
 const REJECTION_LOG_INTERVAL: u64 = 60;
 
@@ -76,7 +77,13 @@ impl ApiServer {
         body: Incoming,
         stop: &CancellationToken,
     ) -> Result<Response<Body>, Status> {
-        let user = self.identify(chain, &mut head.headers).await?;
+        let forwarded = replica::take_user(&mut head.headers, chain, &self.certificate);
+        let forwarded = forwarded.filter(|_| self.leader.is_some());
+        let is_forwarded = forwarded.is_some();
+        let user = match forwarded {
+            Some(user) => user,
+            None => self.identify(chain, &mut head.headers).await?,
+        };
         let request = Request {
             method: &head.method,
             query,
@@ -86,6 +93,19 @@ impl ApiServer {
         let options = answer::check(&self.group, route, request)?;
         let attributes = self.attributes(head, route, &options);
         let _place = self.place(&user, route)?;
+        match self.responsible_for(route) {
+            Leader::ThisProcess => {}
+            // A request is forwarded only once, so that replicas with an outdated view cannot form a loop.
+            Leader::At(leader) if !is_forwarded && options.watch => {
+                return self.forward_watch(leader, &user, head, stop).await;
+            }
+            Leader::At(leader) if !is_forwarded => {
+                return self.forward(leader, &user, head, body).await;
+            }
+            Leader::At(_) | Leader::Unknown => {
+                return Err(Status::no_leader("no leader is available, try again"));
+            }
+        }
         self.authorize(&user, &attributes).await?;
         let access = Arc::clone(&self.access);
         let caller = Caller { user, access };
@@ -121,6 +141,14 @@ impl ApiServer {
         let (group, documents, now) = (&self.group, &self.documents, Timestamp::now());
         let answer = answer::answer(group, documents, route, request, &options, &caller, now);
         answer.await.map(body::whole)
+    }
+
+    /// Only resources need the leader; every replica serves the static documents.
+    fn responsible_for(&self, route: &Route<'_>) -> Leader {
+        match (&self.leader, route) {
+            (Some(leader), Route::Collection { .. } | Route::Object { .. }) => *leader.borrow(),
+            _ => Leader::ThisProcess,
+        }
     }
 
     /// Authenticates the caller and removes the identity headers.

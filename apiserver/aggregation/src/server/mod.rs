@@ -1,10 +1,12 @@
 //! The HTTPS server.
 //!
-//! [`handler`] authenticates, authorizes and answers one request; [`connection`] accepts and drains connections.
+//! [`handler`] authenticates, authorizes and answers one request; [`forward`] passes it to the leader, and
+//! [`connection`] accepts and drains connections.
 
 mod activity;
 mod body;
 mod connection;
+mod forward;
 mod handler;
 
 use std::sync::Arc;
@@ -12,15 +14,19 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::answer::{Documents, VersionInfo};
 use crate::authorize::{AccessReview, TokenReview};
 use crate::health::Check;
+use crate::replica::Leader;
 use crate::resource::ApiGroup;
 use crate::tls::{ServingCertificate, server_config};
 use crate::trust::TrustReader;
+
+/// A replica forwards at most this fraction of [`Limits::watches`], because each takes one of the leader's connections.
+const FORWARDED_WATCHES_DIVISOR: usize = 4;
 
 /// The configuration and dependencies of a server.
 pub struct Parts {
@@ -94,6 +100,9 @@ pub struct ApiServer {
     limits: Limits,
     in_flight: Semaphore,
     watches: Arc<Semaphore>,
+    forwarded_watches: Arc<Semaphore>,
+    /// `None` for a server without replicas.
+    leader: Option<watch::Receiver<Leader>>,
     // When a refused credential was last logged, so that a stranger cannot fill the log.
     last_rejection_logged: AtomicU64,
 }
@@ -111,9 +120,20 @@ impl ApiServer {
             leaving: parts.leaving,
             in_flight: Semaphore::new(parts.limits.requests),
             watches: Arc::new(Semaphore::new(parts.limits.watches)),
+            forwarded_watches: Arc::new(Semaphore::new(
+                parts.limits.watches.div_ceil(FORWARDED_WATCHES_DIVISOR),
+            )),
+            leader: None,
             limits: parts.limits,
             last_rejection_logged: AtomicU64::new(0),
         }
+    }
+
+    /// Makes the server one of several replicas: it passes resource requests to the leader, and accepts those of others.
+    #[must_use]
+    pub fn with_leader(mut self, leader: watch::Receiver<Leader>) -> Self {
+        self.leader = Some(leader);
+        self
     }
 
     /// Returns the readiness checks. They cover only what serving discovery needs and no external dependency, because

@@ -8,7 +8,8 @@ use aggregation::authorize::{Attributes, Decision, ReviewError};
 use aggregation::identity::BearerToken;
 use aggregation::server::Parts;
 use aggregation::{
-    AccessReview, ApiServer, Limits, ServingCertificate, TokenReview, TrustPublisher, UserInfo,
+    AccessReview, ApiServer, Leader, Limits, ServingCertificate, TokenReview, TrustPublisher,
+    UserInfo,
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -18,6 +19,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::ServerName;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
@@ -77,6 +79,7 @@ struct Running {
     leaving: CancellationToken,
     stop: CancellationToken,
     port: u16,
+    leader: watch::Sender<Leader>,
     tasks: JoinSet<()>,
 }
 
@@ -94,7 +97,8 @@ async fn start(limits: Limits) -> Running {
     let publisher = TrustPublisher::new();
     publisher.set(trust(&[&front], Some(&clients)));
     let leaving = CancellationToken::new();
-    let server = Arc::new(ApiServer::new(Parts {
+    let leader = watch::Sender::new(Leader::ThisProcess);
+    let server = ApiServer::new(Parts {
         group: group(),
         version: VersionInfo {
             version: "1.2.3".to_owned(),
@@ -106,7 +110,8 @@ async fn start(limits: Limits) -> Running {
         tokens: Arc::new(Rules),
         leaving: leaving.clone(),
         limits,
-    }));
+    });
+    let server = Arc::new(server.with_leader(leader.subscribe()));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let stop = CancellationToken::new();
@@ -123,6 +128,7 @@ async fn start(limits: Limits) -> Running {
         leaving,
         stop,
         port,
+        leader,
         tasks,
     }
 }
@@ -455,4 +461,71 @@ async fn too_many_reads_are_refused_and_documents_and_administrators_get_through
     );
     let (code, body) = tasks.join_next().await.unwrap().unwrap();
     assert_eq!(code, 504, "{body}");
+}
+
+impl Running {
+    fn address(&self) -> std::net::SocketAddr {
+        ([127, 0, 0, 1], self.port).into()
+    }
+}
+
+/// Starts a standby and its leader, which serve the same certificate. Each trusts another front proxy.
+async fn standby_and_leader() -> (Running, Running) {
+    let (standby, leader) = (start(Limits::STANDARD).await, start(Limits::STANDARD).await);
+    let shared = standby.serving.server("shared");
+    for replica in [&standby, &leader] {
+        let certificate = &replica.certificate;
+        certificate
+            .install(&shared.chain_pem, &shared.key_pem)
+            .unwrap();
+    }
+    standby.leader.send_replace(Leader::At(leader.address()));
+    (standby, leader)
+}
+
+#[tokio::test]
+async fn a_standby_forwards_resource_requests_with_the_user_and_serves_discovery_itself() {
+    let (standby, leader) = standby_and_leader().await;
+    let proxy = standby.front.client("front-proxy-client", &[]);
+    let jane = jane();
+    let ask = |target| standby.ask(Some(&proxy), H2, target, &jane);
+    let (code, body) = ask(RED).await;
+    assert!(code == 200 && body.contains("WidgetList"), "{code} {body}");
+    let (code, body) = ask(ALL).await;
+    assert!(code == 403 && body.contains("jane"), "{code} {body}");
+    assert_eq!(standby.ask(None, H2, RED, &jane).await.0, 401);
+    assert!(aggregation::replica::is_ready(leader.address(), &standby.certificate).await);
+    leader.leaving.cancel();
+    assert!(!aggregation::replica::is_ready(leader.address(), &standby.certificate).await);
+
+    // Each takes the other for the leader.
+    leader.leader.send_replace(Leader::At(standby.address()));
+    assert_eq!(ask(RED).await.0, 503);
+    standby.leader.send_replace(Leader::Unknown);
+    let (code, body) = ask(RED).await;
+    assert!(
+        code == 503 && body.contains("retryAfterSeconds"),
+        "{code} {body}"
+    );
+    assert_eq!(ask("/apis/example.test/v1").await.0, 200);
+    assert_eq!(ask("/openapi/v3").await.0, 200);
+}
+
+#[tokio::test]
+async fn only_a_holder_of_the_serving_key_forwards_or_is_forwarded_to() {
+    let (standby, leader) = standby_and_leader().await;
+    let proxy = standby.front.client("front-proxy-client", &[]);
+    let root = r#"{"name":"root","groups":["system:masters"],"extra":{}}"#;
+    let root = base64::Engine::encode(&base64::engine::general_purpose::STANDARD, root);
+    let mut headers = jane();
+    headers.push(("x-replica-user", root));
+    assert_eq!(standby.ask(Some(&proxy), H2, ALL, &headers).await.0, 403);
+    let same_authority = standby.serving.server("shared");
+    for who in [None, Some(&same_authority)] {
+        assert_eq!(standby.ask(who, H2, ALL, &headers).await.0, 401);
+    }
+    let (chain, key) = (&same_authority.chain_pem, &same_authority.key_pem);
+    leader.certificate.install(chain, key).unwrap();
+    let (code, body) = standby.ask(Some(&proxy), H2, RED, &jane()).await;
+    assert!(code == 503 && body.contains("certificate"), "{code} {body}");
 }

@@ -48,6 +48,20 @@ pub struct RedisSettings {
     pub retention: Duration,
 }
 
+impl RedisSettings {
+    /// Returns a client that has not connected yet.
+    ///
+    /// # Errors
+    /// Fails on an invalid address or CA.
+    pub fn client(&self) -> Result<Client, TransportError> {
+        let invalid = || TransportError(format!("{:?} is not HOST:PORT", self.address));
+        let (host, port) = self.address.rsplit_once(':').ok_or_else(invalid)?;
+        let host = host.trim_matches(['[', ']']).to_owned();
+        let port = port.parse().map_err(|_| invalid())?;
+        client(host, port, self).map_err(|error| failure(&self.address, &error))
+    }
+}
+
 /// The transport over Redis Streams. Connects on first use, and again after an error.
 pub struct RedisTransport {
     client: Client,
@@ -76,13 +90,8 @@ impl RedisTransport {
     /// # Errors
     /// Fails on an invalid address or CA.
     pub fn new(settings: &RedisSettings) -> Result<Self, TransportError> {
-        let invalid = || TransportError(format!("{:?} is not HOST:PORT", settings.address));
-        let (host, port) = settings.address.rsplit_once(':').ok_or_else(invalid)?;
-        let host = host.trim_matches(['[', ']']).to_owned();
-        let port = port.parse().map_err(|_| invalid())?;
-        let client = client(host, port, settings);
         Ok(Self {
-            client: client.map_err(|error| failure(&settings.address, &error))?,
+            client: settings.client()?,
             address: settings.address.clone(),
             key: format!("{}:author:v3:facts", settings.key_prefix),
             retention_millis: u64::try_from(settings.retention.as_millis()).unwrap_or(u64::MAX),

@@ -7,12 +7,13 @@
 //!
 //! Snapshots are not journaled: a restarted watch delivers a newer one, and their author is the operator.
 //!
-//! `frame` handles record framing and damage, `entry` encodes records and encrypts sensitive content, and
-//! [`file`](mod@file) is the on-disk implementation.
+//! `frame` handles record framing and damage, `entry` encodes records and encrypts sensitive content,
+//! [`file`](mod@file) is the on-disk implementation, and [`shared`] the one for a store that all replicas reach.
 
 mod entry;
 pub mod file;
 mod frame;
+pub mod shared;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +25,7 @@ use model::{Delivery, FolderPath, Millis};
 
 pub use file::{FileJournal, Left, Owner};
 pub use machine::journal::*;
+pub use shared::SharedJournals;
 pub use sops::JournalKey;
 
 /// Stores accepted writes until they are settled. Owned exclusively by one writer.
@@ -140,6 +142,12 @@ pub enum JournalError {
         path.display()
     )]
     Taken { path: PathBuf },
+    /// The shared store failed.
+    #[error(transparent)]
+    Store(#[from] shared::StoreError),
+    /// The shared journal belongs to the leader, which this process may no longer be.
+    #[error("cannot take over the shared journal: this process does not hold the Lease")]
+    Fenced,
     /// An earlier failure has not been repaired.
     #[error("{} is not open", path.display())]
     Closed { path: PathBuf },

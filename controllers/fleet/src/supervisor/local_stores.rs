@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use branch::Occurrence;
-use branch::journal::Left;
+use branch::journal::{Left, SharedJournals};
 use branch::metrics::Metrics;
 use model::{GitBranchKey, Uid};
 use tokio::sync::mpsc;
@@ -19,6 +19,11 @@ impl Fleet {
     /// Removes the files of a `GitBranch` whose writer has stopped or never started.
     pub(super) fn remove_store(&mut self, branch: &GitBranchKey, uid: &Uid) {
         let incarnation = self.new_incarnation();
+        if let Some(journals) = self.lookups.shared_journals.clone() {
+            let removal = self.removal(Some((branch.clone(), uid.clone())));
+            self.actors
+                .spawn_blocking(move || removal.remove_shared_journal(&journals));
+        }
         match stores::set_journal_aside(&self.settings.data_dir, uid, incarnation) {
             Ok(journals) if journals.is_empty() => {}
             Ok(journals) => {
@@ -105,6 +110,20 @@ impl Removal {
             unsettled += self.report_journal(journal);
             stores::remove(journal);
         }
+        self.report_given_up(unsettled);
+    }
+
+    fn remove_shared_journal(&self, journals: &SharedJournals) {
+        let Some((branch, uid)) = &self.branch else {
+            return;
+        };
+        match journals.delete(uid) {
+            Ok(unsettled) => self.report_given_up(unsettled),
+            Err(error) => tracing::warn!(%branch, %error, "cannot remove an unused journal"),
+        }
+    }
+
+    fn report_given_up(&self, unsettled: u64) {
         if unsettled == 0 {
             return;
         }

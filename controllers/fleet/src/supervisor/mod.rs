@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use board::DirectoryWriter;
-use branch::journal::JournalKey;
+use branch::journal::{JournalKey, SharedJournals};
 use branch::record::Recorder;
 use branch::{BranchMessage, Clock, Occurrence};
 use model::{GitBranchKey, KubeProviderKey, TargetKey};
@@ -108,6 +108,11 @@ impl Fleet {
     /// Makes every branch writer check the fence before each push.
     pub fn use_fence(&mut self, fence: Arc<dyn branch::cycle::Fence>) {
         self.lookups.fence = Some(fence);
+    }
+
+    /// Keeps the journals in a shared store instead of the data directory.
+    pub fn use_shared_journals(&mut self, journals: SharedJournals) {
+        self.lookups.shared_journals = Some(journals);
     }
 
     /// Runs until the token is cancelled, then stops the watches, drains the branch writers and returns once all have

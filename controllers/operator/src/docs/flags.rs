@@ -4,7 +4,7 @@ use clap::Arg;
 
 use super::cell;
 use crate::environment::VARIABLES;
-use crate::flags::{command, not_built};
+use crate::flags::command;
 
 const HEAD: &str = "# Flags
 
@@ -17,12 +17,9 @@ started (exit code 2).
 
 A listening address is `:PORT` (every interface), `HOST:PORT`, or `0` or nothing for \"off\". Port 0 picks a
 free one. The bound addresses are logged.
-
-A flag that is *not built yet* is read and validated, and logs that it has no effect when it is changed from its
-default. What happens instead is listed at the end of this page.
 ";
 
-/// Prints every flag by subject, the environment, and what is not built.
+/// Prints every flag by subject, and the environment.
 pub fn flags() -> String {
     let mut lines = vec![HEAD.to_owned()];
     let mut heading = None;
@@ -42,14 +39,6 @@ pub fn flags() -> String {
     for (name, meaning) in VARIABLES {
         lines.push(format!("| `{name}` | {} |", cell(meaning)));
     }
-    lines.push("\n## Not built yet\n\n| Flag | What happens instead |\n| --- | --- |".to_owned());
-    for missing in not_built::all() {
-        lines.push(format!(
-            "| `{}` | {} |",
-            missing.flag,
-            cell(missing.instead)
-        ));
-    }
     lines.push(String::new());
     lines.join("\n")
 }
@@ -62,7 +51,7 @@ fn row(name: &str, argument: &Arg) -> String {
         "| {} | {} | {}. |",
         cell(&flag),
         default(argument),
-        cell(&meaning(name, argument))
+        cell(&meaning(argument))
     )
 }
 
@@ -76,7 +65,7 @@ fn default(argument: &Arg) -> String {
     }
 }
 
-fn meaning(name: &str, argument: &Arg) -> String {
+fn meaning(argument: &Arg) -> String {
     let mut meaning = argument
         .get_help()
         .map(ToString::to_string)
@@ -88,10 +77,6 @@ fn meaning(name: &str, argument: &Arg) -> String {
             .map(|value| format!("`{}`", value.get_name()))
             .collect();
         meaning.push_str(&format!(". One of {}", names.join(", ")));
-    }
-    let flag = format!("--{name}");
-    if not_built::all().iter().any(|missing| missing.flag == flag) {
-        meaning.push_str(". *Not built yet*");
     }
     meaning
 }

@@ -16,9 +16,13 @@ pub struct ApiFlags {
     #[arg(long, value_name = "ADDRESS", default_value = ":10250", value_parser = listen)]
     pub api_bind_address: Listen,
 
-    /// Issuer of the serving certificate: the operator, or a Secret (not built yet and refused).
+    /// Issuer of the serving certificate: the operator, or whoever writes the Secret, such as cert-manager.
     #[arg(long, value_name = "MODE", default_value = "self")]
     pub api_tls_mode: TlsMode,
+
+    /// Secret with the serving certificate, in the Service's namespace; by default the Service's name with `-api-tls`.
+    #[arg(long, value_name = "NAME", default_value = "", value_parser = name_or_empty)]
+    pub api_tls_secret: String,
 
     /// Service in front of the extension API; by default `gitops-reverser` in the operator's namespace.
     #[arg(long, value_name = "NAMESPACE/NAME[:PORT]", value_parser = service_reference)]
@@ -51,7 +55,7 @@ pub enum TlsMode {
 /// The component that registers the `APIService`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Registration {
-    /// The operator, when it is ready and until it stops.
+    /// The operator, from the first ready replica until the last one stops.
     #[value(name = "self")]
     Operator,
     /// The chart; the operator only updates its `caBundle`.

@@ -3,10 +3,10 @@
 use model::Namespace;
 
 use super::attribution::Transport;
+use super::git::JournalStore;
 use super::value::Listen;
-use super::{Flags, ValidationError};
+use super::{Flags, Problem, ValidationError};
 use crate::environment::Environment;
-use crate::flags::api::TlsMode;
 
 /// The flags that a rule reads, and what is wrong with them together.
 pub(super) type JointProblem = (&'static [&'static str], ValidationError);
@@ -19,14 +19,17 @@ pub(super) fn problems(
 ) -> Vec<JointProblem> {
     [
         identity(environment),
+        pod_ip(environment),
         transport_needs_redis(flags),
+        journal_needs_redis(flags, given),
+        journal_needs_a_lease(flags),
+        replicas_need_a_lease(flags),
         memory_serves_one_replica(flags),
         caps_are_ordered(flags),
         route_annotation_needs_attribution(flags),
         audit_needs_a_certificate(flags, given),
         route_binding_needs_tls(flags),
-        metrics_need_a_guard(flags),
-        api_certificate(flags),
+        metrics_certificate_needs_tls(flags),
         timeouts_are_ordered(flags),
     ]
     .into_iter()
@@ -42,7 +45,7 @@ fn problem(
     let error = ValidationError {
         field: reads[0].to_owned(),
         value: value.into(),
-        allowed: allowed.to_owned(),
+        problem: Problem::Expected(allowed.to_owned()),
     };
     Some((reads, error))
 }
@@ -56,6 +59,52 @@ fn identity(environment: &Environment) -> Option<JointProblem> {
         &["POD_NAMESPACE"],
         namespace,
         "the namespace that the operator runs in",
+    )
+}
+
+fn pod_ip(environment: &Environment) -> Option<JointProblem> {
+    let text = environment.pod_ip.as_ref()?;
+    if text.parse::<std::net::IpAddr>().is_ok() {
+        return None;
+    }
+    problem(
+        &["POD_IP"],
+        text.clone(),
+        "the IP address of the operator's Pod",
+    )
+}
+
+fn journal_needs_redis(flags: &Flags, given: &dyn Fn(&str) -> bool) -> Option<JointProblem> {
+    let has_redis = given("redis_addr") && !flags.redis.redis_addr.is_empty();
+    if flags.git.journal == JournalStore::File || has_redis {
+        return None;
+    }
+    problem(
+        &["--journal", "--redis-addr"],
+        "redis".to_owned(),
+        "file, or redis together with --redis-addr",
+    )
+}
+
+fn journal_needs_a_lease(flags: &Flags) -> Option<JointProblem> {
+    if flags.git.journal == JournalStore::File || flags.leader_election.leader_elect {
+        return None;
+    }
+    problem(
+        &["--journal", "--leader-elect"],
+        "redis".to_owned(),
+        "file, or redis together with --leader-elect, because the Lease decides who writes it",
+    )
+}
+
+fn replicas_need_a_lease(flags: &Flags) -> Option<JointProblem> {
+    if flags.servers.replica_count == 1 || flags.leader_election.leader_elect {
+        return None;
+    }
+    problem(
+        &["--replica-count", "--leader-elect"],
+        flags.servers.replica_count.to_string(),
+        "1, or more together with --leader-elect, because only one replica may push",
     )
 }
 
@@ -157,32 +206,15 @@ fn audit_needs_a_certificate(flags: &Flags, given: &dyn Fn(&str) -> bool) -> Opt
     )
 }
 
-/// Metrics over HTTPS need token checks, which are not implemented. Until then, only plain HTTP is served, and only
-/// with an explicit opt-in.
-fn metrics_need_a_guard(flags: &Flags) -> Option<JointProblem> {
-    let Listen::At(address) = &flags.servers.metrics_bind_address else {
-        return None;
-    };
-    if flags.servers.metrics_insecure {
+fn metrics_certificate_needs_tls(flags: &Flags) -> Option<JointProblem> {
+    let directory = flags.servers.metrics_cert_path.as_ref()?;
+    if !flags.servers.metrics_insecure {
         return None;
     }
     problem(
-        &["--metrics-bind-address", "--metrics-insecure"],
-        address.to_string(),
-        "0, or an address together with --metrics-insecure; metrics over HTTPS with token checks are not \
-         built yet",
-    )
-}
-
-fn api_certificate(flags: &Flags) -> Option<JointProblem> {
-    if flags.api.api_tls_mode == TlsMode::OperatorMade || flags.api.api_bind_address == Listen::Off
-    {
-        return None;
-    }
-    problem(
-        &["--api-tls-mode", "--api-bind-address"],
-        "secret".to_owned(),
-        "self; a certificate from a Secret is not built yet",
+        &["--metrics-cert-path", "--metrics-insecure"],
+        directory.display().to_string(),
+        "nothing with --metrics-insecure, because plain HTTP uses no certificate",
     )
 }
 

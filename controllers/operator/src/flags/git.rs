@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ArgAction::Set;
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::BOOL;
 use super::value::{ByteSize, byte_size, duration, go_bool, name_or_empty, positive_duration};
@@ -20,6 +20,10 @@ pub struct GitFlags {
         default_value = "/var/lib/gitops-reverser"
     )]
     pub data_dir: PathBuf,
+
+    /// Where accepted changes are kept until they are pushed; with redis, a new leader publishes those of the old one.
+    #[arg(long, value_name = "STORE", default_value = "file")]
+    pub journal: JournalStore,
 
     /// Memory that one branch may hold in writes that are not published yet.
     #[arg(long, value_name = "QUANTITY", default_value = "8Mi", value_parser = byte_size)]
@@ -56,6 +60,15 @@ pub struct GitFlags {
     /// Debugging: append every input of each branch writer, with its time and without sensitive content, to this file.
     #[arg(long, value_name = "FILE")]
     pub record_steps: Option<PathBuf>,
+}
+
+/// The place of the journals.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum JournalStore {
+    /// Files in the data directory.
+    File,
+    /// The Redis at `--redis-addr`.
+    Redis,
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ pub struct LoggingFlags {
     #[arg(long, value_name = "FORM")]
     pub zap_encoder: Option<Encoder>,
 
-    /// Accepted for compatibility: logs contain the error chain, never a stack trace.
+    /// Level from which a log line names its source file and line; it has the error chain instead of a stack trace.
     #[arg(long, value_name = "LEVEL", default_value = "error")]
     pub zap_stacktrace_level: StackLevel,
 
@@ -69,7 +69,7 @@ pub enum Encoder {
     Console,
 }
 
-/// The level from which other operators add stack traces.
+/// The level from which log lines name their source location.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum StackLevel {
     /// Info and above.

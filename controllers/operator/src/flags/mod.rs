@@ -1,8 +1,7 @@
 //! The command line: one struct of flags per topic.
 //!
-//! [`value`] parses single values, [`mod@parse`] collects all errors instead of stopping at the first, [`check`]
-//! validates combinations of flags, and [`not_built`] lists flags of unimplemented features. This module does no I/O;
-//! [`crate::settings`] converts the result for each component.
+//! [`value`] parses single values, [`mod@parse`] collects all errors instead of stopping at the first, and
+//! [`check`] validates combinations of flags. This module does no I/O; [`crate::settings`] converts the result for each component.
 
 pub mod api;
 pub mod attribution;
@@ -11,7 +10,6 @@ pub mod git;
 pub mod ingress;
 pub mod leader_election;
 pub mod logging;
-pub(crate) mod not_built;
 mod parse;
 pub mod redis;
 pub mod saves;
@@ -23,7 +21,6 @@ use std::fmt;
 
 use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 
-pub use not_built::NotBuilt;
 pub use parse::{Parsed, parse};
 
 /// The exit codes, as listed by `--help`.
@@ -138,19 +135,30 @@ pub struct ValidationError {
     pub field: String,
     /// The value, where there is one and it may be shown.
     pub value: Option<String>,
-    /// A description of the valid values.
-    pub allowed: String,
+    /// What is wrong with it.
+    pub problem: Problem,
+}
+
+/// The kinds of [`ValidationError`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Problem {
+    /// There is no such flag or subcommand; holds clap's message.
+    Unknown(String),
+    /// The value is invalid; holds a description of the valid ones.
+    Expected(String),
 }
 
 impl fmt::Display for ValidationError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.value {
-            Some(value) => write!(
-                f,
-                "{}: {value:?} is not allowed; allowed: {}",
-                self.field, self.allowed
-            ),
-            None => write!(f, "{}: not accepted; expected {}", self.field, self.allowed),
+        let field = &self.field;
+        match (&self.problem, &self.value) {
+            (Problem::Unknown(message), _) => f.write_str(message),
+            (Problem::Expected(allowed), Some(value)) => {
+                write!(f, "{field}: {value:?} is not allowed; allowed: {allowed}")
+            }
+            (Problem::Expected(allowed), None) => {
+                write!(f, "{field}: not accepted; expected {allowed}")
+            }
         }
     }
 }

@@ -9,14 +9,14 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 
 use super::value::byte_size;
-use super::{CommandLine, NotBuilt, ValidationError, attribution, check, command, not_built};
+use super::{CommandLine, Problem, ValidationError, attribution, check, command};
 use crate::environment::Environment;
 
 /// The result of parsing the command line.
 #[derive(Debug, Clone)]
 pub enum Parsed {
-    /// Run the operator or a subcommand. Includes the flags that were set but are not implemented.
-    Act(Box<CommandLine>, Vec<NotBuilt>),
+    /// Run the operator or a subcommand.
+    Act(Box<CommandLine>),
     /// Print this text, which is the help or the version, and stop.
     Print(String),
     /// Report these errors and exit.
@@ -80,8 +80,7 @@ pub fn parse(words: impl IntoIterator<Item = String>, environment: &Environment)
         attribution::drop_default_redis(&mut line.flags, &given);
     }
     if problems.is_empty() {
-        let notices = not_built::asked_for(&matches);
-        Parsed::Act(Box::new(line), notices)
+        Parsed::Act(Box::new(line))
     } else {
         Parsed::Refuse(problems)
     }
@@ -106,7 +105,7 @@ fn take_buffer_size(line: &mut CommandLine, environment: &Environment) -> Option
         Err(disallowed) => Some(ValidationError {
             field: "BRANCH_BUFFER_MAX_SIZE".to_owned(),
             value: Some(text.to_owned()),
-            allowed: disallowed.allowed,
+            problem: Problem::Expected(disallowed.allowed),
         }),
     }
 }
@@ -123,36 +122,42 @@ fn problem_of(error: &clap::Error) -> ValidationError {
         .as_deref()
         .map_or("command line", flag_name)
         .to_owned();
-    let suggestion =
-        text(ContextKind::SuggestedArg).or_else(|| text(ContextKind::SuggestedSubcommand));
-    match error.kind() {
-        ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand => ValidationError {
-            field,
-            value: None,
-            allowed: suggestion.map_or_else(
-                || "a name listed by --help".to_owned(),
-                |name| format!("a name listed by --help, such as {name}"),
-            ),
-        },
-        ErrorKind::ValueValidation => ValidationError {
-            value: text(ContextKind::InvalidValue).filter(|_| field != "--redis-addr"),
-            field,
-            allowed: std::error::Error::source(error)
-                .map_or_else(|| "another value".to_owned(), ToString::to_string),
-        },
-        ErrorKind::InvalidValue => ValidationError {
-            value: text(ContextKind::InvalidValue),
-            field,
-            allowed: text(ContextKind::ValidValue)
+    let (value, problem) = match error.kind() {
+        ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand => {
+            // What follows an `=` may be a secret.
+            let message = error.render().to_string();
+            let message = message.replace(argument.as_deref().unwrap_or(&field), &field);
+            (None, Problem::Unknown(without_usage(&message)))
+        }
+        ErrorKind::ValueValidation => {
+            let allowed = std::error::Error::source(error)
+                .map_or_else(|| "another value".to_owned(), ToString::to_string);
+            let value = text(ContextKind::InvalidValue).filter(|_| field != "--redis-addr");
+            (value, Problem::Expected(allowed))
+        }
+        ErrorKind::InvalidValue => {
+            let allowed = text(ContextKind::ValidValue)
                 .filter(|values| !values.is_empty())
-                .unwrap_or_else(|| "a value, as in --flag=VALUE".to_owned()),
-        },
-        kind => ValidationError {
-            field,
-            value: None,
-            allowed: kind.to_string(),
-        },
+                .unwrap_or_else(|| "a value, as in --flag=VALUE".to_owned());
+            (text(ContextKind::InvalidValue), Problem::Expected(allowed))
+        }
+        kind => (None, Problem::Expected(kind.to_string())),
+    };
+    ValidationError {
+        field,
+        value,
+        problem,
     }
+}
+
+/// Joins clap's message and its tips into one line.
+fn without_usage(rendered: &str) -> String {
+    let lines = rendered.lines().map(str::trim);
+    let kept = lines.filter_map(|line| {
+        let tip = line.starts_with("tip: ").then_some(line);
+        line.strip_prefix("error: ").or(tip)
+    });
+    kept.collect::<Vec<_>>().join("; ")
 }
 
 /// Returns the flag alone from a form such as `--redis-db <NUMBER>`.

@@ -20,11 +20,11 @@ pub struct ServerFlags {
     #[arg(long, value_name = "ADDRESS", default_value = "0", value_parser = listen)]
     pub metrics_bind_address: Listen,
 
-    /// Serve metrics over plain HTTP without authentication.
+    /// Serve metrics over plain HTTP without authentication, instead of HTTPS with token and access reviews.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub metrics_insecure: bool,
 
-    /// Directory of the metrics server's certificate.
+    /// Directory of the metrics server's certificate, which is reloaded when it changes; by default a self-signed one is used.
     #[arg(long, value_name = "FOLDER")]
     pub metrics_cert_path: Option<PathBuf>,
 
@@ -36,11 +36,11 @@ pub struct ServerFlags {
     #[arg(long, value_name = "FILE", default_value = "tls.key")]
     pub metrics_cert_key: String,
 
-    /// Enable HTTP/2 on TLS listeners other than the extension API, which always supports it.
+    /// Offer HTTP/2 on the TLS listeners for metrics and audit events; the extension API always does.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub enable_http2: bool,
 
-    /// Number of replicas; only used to reject settings that require a single replica.
+    /// Number of replicas; more than one requires `--leader-elect`, and Redis if attribution is on.
     #[arg(long, value_name = "COUNT", default_value = "1", value_parser = positive_count)]
     pub replica_count: u32,
 }

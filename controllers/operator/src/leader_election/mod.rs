@@ -2,19 +2,24 @@
 //!
 //! Only the holder runs the reconcilers. It renews the Lease through its drain and releases it afterwards. While it
 //! cannot renew, it keeps accepting changes and pushes nothing; it exits only when another process has taken over.
+//! The Lease also tells the other replicas where to forward requests.
 
 mod candidate;
 mod identity;
+mod journals;
+mod record;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use aggregation::Leader;
 use anyhow::{anyhow, bail};
 use branch::cycle::Fence;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
 use kube::api::PostParams;
+use prometheus::IntGauge;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -22,9 +27,15 @@ use tokio_util::sync::CancellationToken;
 use crate::settings::Settings;
 use candidate::{Action, Candidate, holder};
 use identity::Identity;
+use journals::Journals;
+pub(crate) use record::Addresses;
+use record::LeaderRecord;
 
 /// How long releasing the Lease may delay the exit.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How often a process that has released the Lease looks for its successor.
+const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The time for which a renewal allows pushes.
 #[derive(Debug, Clone, Copy)]
@@ -34,14 +45,20 @@ struct Term {
     wall: SystemTime,
 }
 
-/// Whether this process leads.
+/// Whether this process leads, and where the leader is otherwise.
 #[derive(Debug, Clone)]
-pub(crate) struct Leadership(watch::Receiver<Option<Term>>);
+pub(crate) struct Leadership {
+    term: watch::Receiver<Option<Term>>,
+    /// The leader's extension API.
+    pub(crate) api: watch::Receiver<Leader>,
+    /// The leader's push receiver.
+    pub(crate) receiver: watch::Receiver<Leader>,
+}
 
 impl Leadership {
     /// Returns once this process holds the Lease.
     pub(crate) async fn acquired(mut self) {
-        let is_over = self.0.wait_for(Option::is_some).await.is_err();
+        let is_over = self.term.wait_for(Option::is_some).await.is_err();
         if is_over {
             std::future::pending::<()>().await;
         }
@@ -55,7 +72,7 @@ impl Leadership {
 
 impl Fence for Leadership {
     fn allows_push(&self) -> bool {
-        let term = *self.0.borrow();
+        let term = *self.term.borrow();
         term.is_some_and(|end| Instant::now() < end.monotonic && SystemTime::now() < end.wall)
     }
 }
@@ -65,32 +82,58 @@ pub(crate) struct Election {
     pub(crate) leadership: Option<Leadership>,
     task: JoinSet<anyhow::Result<()>>,
     stop: CancellationToken,
+    released: CancellationToken,
 }
 
 impl Election {
-    pub(crate) fn start(settings: &Settings, client: kube::Client) -> Self {
+    pub(crate) fn start(
+        settings: &Settings,
+        client: kube::Client,
+        addresses: Addresses,
+        is_leader: IntGauge,
+    ) -> Self {
         let mut election = Self {
             leadership: None,
             task: JoinSet::new(),
             stop: CancellationToken::new(),
+            released: CancellationToken::new(),
         };
         let Some(lease) = &settings.lease else {
+            is_leader.set(1);
             return election;
         };
         let own = &settings.identity;
         let identity = Identity::load(&own.pod_name, &settings.git.data_folder);
-        let (term, leadership) = watch::channel(None);
+        let journals = match settings.journal_redis {
+            Some(_) => Journals::shared(),
+            None => Journals::in_directory(&settings.git.data_folder),
+        };
         let elector = Elector {
             api: Api::namespaced(client, own.namespace.as_str()),
             name: lease.name.to_string(),
             candidate: Candidate::new(identity.name.clone(), lease.duration),
+            record: LeaderRecord {
+                holder: identity.name.clone(),
+                addresses,
+                journals: journals.id.clone(),
+            },
+            journals,
             _identity: identity,
             renewed: None,
             reported_holder: None,
-            term,
+            term: watch::Sender::new(None),
+            leader_api: watch::Sender::new(Leader::Unknown),
+            leader_receiver: watch::Sender::new(Leader::Unknown),
+            is_leader,
         };
-        election.leadership = Some(Leadership(leadership));
-        election.task.spawn(elector.run(election.stop.clone()));
+        election.leadership = Some(Leadership {
+            term: elector.term.subscribe(),
+            api: elector.leader_api.subscribe(),
+            receiver: elector.leader_receiver.subscribe(),
+        });
+        election
+            .task
+            .spawn(elector.run(election.stop.clone(), election.released.clone()));
         election
     }
 
@@ -103,13 +146,15 @@ impl Election {
         }
     }
 
-    /// Releases the Lease. Call it after the last push.
+    /// Releases the Lease. Call it after the last push. The next holder is followed until the election is dropped.
     pub(crate) async fn release(&mut self) {
         self.stop.cancel();
-        while let Some(ended) = self.task.join_next().await {
-            if let Ok(Err(error)) = ended {
-                tracing::error!("{error:#}");
-            }
+        let ended = self
+            .released
+            .run_until_cancelled(self.task.join_next())
+            .await;
+        if let Some(Some(Ok(Err(error)))) = ended {
+            tracing::error!("{error:#}");
         }
     }
 }
@@ -118,17 +163,29 @@ struct Elector {
     api: Api<Lease>,
     name: String,
     candidate: Candidate,
+    record: LeaderRecord,
+    journals: Journals,
     _identity: Identity,
     /// The Lease as the last renewal returned it, which saves reading it again.
     renewed: Option<Lease>,
     reported_holder: Option<String>,
     term: watch::Sender<Option<Term>>,
+    leader_api: watch::Sender<Leader>,
+    leader_receiver: watch::Sender<Leader>,
+    is_leader: IntGauge,
 }
 
 impl Elector {
-    async fn run(mut self, stop: CancellationToken) -> anyhow::Result<()> {
+    async fn run(
+        mut self,
+        stop: CancellationToken,
+        released: CancellationToken,
+    ) -> anyhow::Result<()> {
         let ended = stop.run_until_cancelled(self.campaign()).await;
         self.term.send_replace(None);
+        if self.candidate.has_led {
+            self.follow(None);
+        }
         if let Some(ended) = ended {
             return ended;
         }
@@ -137,7 +194,27 @@ impl Elector {
             Ok(Err(error)) => tracing::warn!(lease = self.name, %error, "cannot release the Lease"),
             Err(_) => tracing::warn!(lease = self.name, "timed out releasing the Lease"),
         }
-        Ok(())
+        released.cancel();
+        // Requests keep arriving until the Service has dropped this replica.
+        loop {
+            tokio::time::sleep(FOLLOW_INTERVAL).await;
+            if let Ok(lease) = self.api.get_opt(&self.name).await {
+                self.follow(lease.as_ref());
+            }
+        }
+    }
+
+    /// Publishes where the holder of the Lease is.
+    fn follow(&self, lease: Option<&Lease>) {
+        let Addresses { api, receiver } = record::addresses(lease);
+        self.publish([api, receiver].map(|address| address.map_or(Leader::Unknown, Leader::At)));
+    }
+
+    fn publish(&self, [api, receiver]: [Leader; 2]) {
+        self.is_leader.set((api == Leader::ThisProcess).into());
+        for (sender, leader) in [(&self.leader_api, api), (&self.leader_receiver, receiver)] {
+            sender.send_if_modified(|known| std::mem::replace(known, leader) != leader);
+        }
     }
 
     /// Acquires and renews the Lease. Returns only with an error.
@@ -194,6 +271,9 @@ impl Elector {
         };
         let action = self.candidate.decide(lease.as_ref(), Instant::now());
         let current = lease.as_ref().and_then(holder).map(str::to_owned);
+        if action == Action::Wait {
+            self.follow(lease.as_ref());
+        }
         match action {
             Action::Claim => self.claim(lease).await?,
             Action::Wait if current != self.reported_holder => {
@@ -219,6 +299,10 @@ impl Elector {
         let exists = before.is_some();
         let mut lease = before.unwrap_or_default();
         let is_ours = holder(&lease) == Some(identity.as_str());
+        if let Some(last) = LeaderRecord::last(&lease).filter(|_| !self.candidate.has_led) {
+            self.journals.discard_if_overtaken(&last.journals);
+        }
+        self.record.write_to(&mut lease);
         let now = MicroTime(jiff::Timestamp::now());
         lease.metadata.name = Some(self.name.clone());
         let spec = lease.spec.get_or_insert_default();
@@ -243,6 +327,7 @@ impl Elector {
             self.candidate.has_led = true;
         }
         self.term.send_replace(Some(term));
+        self.publish([Leader::ThisProcess; 2]);
         Ok(())
     }
 

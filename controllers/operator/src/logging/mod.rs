@@ -3,6 +3,7 @@
 //! Logs go to standard error, one event per line. Nothing is redacted here: sensitive values are wrapped in
 //! [`model::Secret`], which prints no content.
 
+mod location;
 mod time;
 
 use tracing::level_filters::LevelFilter;
@@ -10,6 +11,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::Directive;
 
 use crate::flags::logging::{Encoder, LogLevel, LoggingFlags};
+use location::Located;
 use time::Clock;
 
 /// Libraries whose logs are only useful when debugging them.
@@ -32,6 +34,7 @@ pub fn install(flags: &LoggingFlags) -> anyhow::Result<()> {
         .with_writer(std::io::stderr)
         .with_timer(Clock(flags.zap_time_encoding))
         .with_ansi(false);
+    let located_from = flags.zap_stacktrace_level;
     let installed = match encoder(flags) {
         Encoder::Json => builder
             .json()
@@ -39,8 +42,11 @@ pub fn install(flags: &LoggingFlags) -> anyhow::Result<()> {
             // The module would go under the key `target`, which names the GitTarget.
             .with_target(false)
             .with_current_span(false)
+            .map_event_format(|format| Located::new(format, located_from))
             .try_init(),
-        Encoder::Console => builder.try_init(),
+        Encoder::Console => builder
+            .map_event_format(|format| Located::new(format, located_from))
+            .try_init(),
     };
     installed.map_err(|error| anyhow::anyhow!(error).context("cannot initialize logging"))
 }

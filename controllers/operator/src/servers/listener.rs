@@ -8,16 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use http::request::Parts;
 use http::{Method, Response, StatusCode};
 use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::security::Security;
 use crate::flags::value::{Listen, ListenAddress};
 
 /// Most connections at a time. Probes and scrapes need a handful; more wait in the kernel's queue.
@@ -25,6 +28,9 @@ const MAX_CONNECTIONS: usize = 64;
 
 /// Timeout for reading request headers, so that an idle client frees its connection slot.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Time after which a connection is closed, because HTTP/2 has no timeout for an idle client.
+const CONNECTION_LIFETIME: Duration = Duration::from_secs(300);
 
 /// Maximum time that open connections get to finish when the server stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -102,8 +108,13 @@ async fn take(address: &ListenAddress) -> io::Result<TcpListener> {
     }
 }
 
-/// Serves until cancelled, then lets open connections finish.
-pub async fn serve(bound: Bound, answer: Answer, shutdown: CancellationToken) {
+/// Serves until cancelled, then lets open connections finish. Without `security` it serves plain HTTP to everybody.
+pub async fn serve(
+    bound: Bound,
+    answer: Answer,
+    security: Option<Arc<Security>>,
+    shutdown: CancellationToken,
+) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
@@ -112,7 +123,7 @@ pub async fn serve(bound: Bound, answer: Answer, shutdown: CancellationToken) {
             Some(ended) = connections.join_next(), if !connections.is_empty() => report(bound.server, ended),
             accepted = bound.listener.accept(), if connections.len() < MAX_CONNECTIONS => match accepted {
                 Ok((stream, _)) => {
-                    connections.spawn(converse(stream, Arc::clone(&answer), shutdown.clone()));
+                    connections.spawn(connect(stream, Arc::clone(&answer), security.clone(), shutdown.clone()));
                 }
                 Err(error) => {
                     tracing::warn!(server = bound.server, %error, "cannot accept a connection");
@@ -134,36 +145,76 @@ fn report(server: &'static str, ended: Result<(), tokio::task::JoinError>) {
     }
 }
 
-async fn converse(stream: TcpStream, answer: Answer, shutdown: CancellationToken) {
-    let service = service_fn(move |request: http::Request<Incoming>| {
-        let response = respond(&request, &answer);
-        async move { Ok::<_, Infallible>(response) }
-    });
-    let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
-        .serve_connection(TokioIo::new(stream), service);
-    let mut connection = pin!(connection);
-    let ended = tokio::select! {
-        ended = connection.as_mut() => ended,
-        () = shutdown.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
+async fn connect(
+    stream: TcpStream,
+    answer: Answer,
+    security: Option<Arc<Security>>,
+    shutdown: CancellationToken,
+) {
+    let Some(acceptor) = security.as_ref().map(|security| security.acceptor.clone()) else {
+        return converse(stream, false, answer, None, shutdown).await;
     };
-    if let Err(error) = ended {
-        tracing::debug!(%error, "a client disconnected during a request");
+    let handshake = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
+    match handshake.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+        Ok(stream) => {
+            let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+            converse(stream, is_http2, answer, security, shutdown).await;
+        }
+        Err(error) => tracing::debug!(%error, "a TLS handshake failed"),
     }
 }
 
-fn respond(request: &http::Request<Incoming>, answer: &Answer) -> Response<Full<Bytes>> {
-    if request.method() != Method::GET && request.method() != Method::HEAD {
+async fn converse(
+    stream: impl AsyncRead + AsyncWrite + Unpin + 'static,
+    is_http2: bool,
+    answer: Answer,
+    security: Option<Arc<Security>>,
+    shutdown: CancellationToken,
+) {
+    let service = service_fn(move |request: http::Request<Incoming>| {
+        let (answer, security) = (Arc::clone(&answer), security.clone());
+        let (head, _) = request.into_parts();
+        async move { Ok::<_, Infallible>(respond(&head, &answer, security.as_deref()).await) }
+    });
+    let mut builder = auto::Builder::new(TokioExecutor::new());
+    builder
+        .http1()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEAD_TIMEOUT);
+    let builder = if is_http2 {
+        builder.http2_only()
+    } else {
+        builder.http1_only()
+    };
+    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    tokio::select! {
+        ended = connection.as_mut() => if let Err(error) = ended {
+            tracing::debug!(%error, "a client disconnected during a request");
+        },
+        _ = tokio::time::timeout(CONNECTION_LIFETIME, shutdown.cancelled()) => {
+            connection.as_mut().graceful_shutdown();
+            tokio::time::timeout(STOP_TIMEOUT, connection).await.ok();
+        }
+    }
+}
+
+async fn respond(
+    request: &Parts,
+    answer: &Answer,
+    security: Option<&Security>,
+) -> Response<Full<Bytes>> {
+    if request.method != Method::GET && request.method != Method::HEAD {
         return plain(
             StatusCode::METHOD_NOT_ALLOWED,
             "only GET and HEAD are allowed\n",
         );
     }
-    answer(request.uri().path(), request.uri().query())
+    if let Some(security) = security
+        && let Err((status, text)) = security.check(request).await
+    {
+        return plain(status, text);
+    }
+    answer(request.uri.path(), request.uri.query())
         .unwrap_or_else(|| plain(StatusCode::NOT_FOUND, "nothing is served under this path\n"))
 }
 
@@ -206,7 +257,7 @@ mod tests {
         });
         let shutdown = CancellationToken::new();
         let mut servers = JoinSet::new();
-        servers.spawn(serve(bound, answer, shutdown.clone()));
+        servers.spawn(serve(bound, answer, None, shutdown.clone()));
         let text = ask(address, "GET /hello?x=1 HTTP/1.1\r\nHost: t").await;
         assert!(text.starts_with("HTTP/1.1 200"), "{text}");
         assert!(text.ends_with("Some(\"x=1\")"), "{text}");
@@ -236,7 +287,7 @@ mod tests {
         let address = bound.address();
         let shutdown = CancellationToken::new();
         let mut servers = JoinSet::new();
-        servers.spawn(serve(bound, Arc::new(|_, _| None), shutdown.clone()));
+        servers.spawn(serve(bound, Arc::new(|_, _| None), None, shutdown.clone()));
         let mut idle = TcpStream::connect(("127.0.0.1", address.port()))
             .await
             .unwrap();

@@ -1,12 +1,13 @@
 //! The probe and metrics servers.
 //!
-//! Both respond from memory and never wait. [`listener`] serves HTTP, [`readiness`] and [`health`] implement the
-//! probes, and [`scrape`] encodes the metrics.
+//! Both respond from memory. [`listener`] serves HTTP, [`readiness`] and [`health`] implement the probes, [`scrape`]
+//! encodes the metrics, and [`security`] protects them with TLS and reviews.
 
 pub mod health;
 pub mod listener;
 pub mod readiness;
 pub mod scrape;
+pub mod security;
 
 pub use listener::{Answer, BindError, Bound, bind, serve};
 pub use readiness::{Check, Readiness};

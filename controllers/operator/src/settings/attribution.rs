@@ -1,10 +1,8 @@
 //! Settings of author attribution.
 
-use std::path::PathBuf;
-
 use audit::TlsFiles;
-use audit::transport::RedisSettings;
 
+use super::RedisAccess;
 use crate::environment::Environment;
 use crate::flags::Flags;
 use crate::flags::attribution::Transport;
@@ -22,9 +20,7 @@ pub struct AttributionSettings {
     /// Its certificates; `None` for plain HTTP.
     pub tls: Option<TlsFiles>,
     /// Redis; `None` keeps facts in memory.
-    pub redis: Option<RedisSettings>,
-    /// The CA of Redis's certificate.
-    pub redis_ca_file: Option<PathBuf>,
+    pub redis: Option<RedisAccess>,
 }
 
 pub(super) fn uses_redis(flags: &Flags) -> bool {
@@ -34,7 +30,7 @@ pub(super) fn uses_redis(flags: &Flags) -> bool {
 
 /// Returns `None` when attribution is off.
 pub(super) fn settings(flags: &Flags, environment: &Environment) -> Option<AttributionSettings> {
-    let (own, ingress, redis) = (&flags.attribution, &flags.ingress, &flags.redis);
+    let (own, ingress) = (&flags.attribution, &flags.ingress);
     let annotation = &own.author_attribution_audit_route_annotation_key;
     let certificates = ingress.audit_cert_path.as_ref();
     own.author_attribution.then(|| AttributionSettings {
@@ -62,16 +58,6 @@ pub(super) fn settings(flags: &Flags, environment: &Environment) -> Option<Attri
                 key: directory.join(&ingress.audit_cert_key),
                 client_ca: (ingress.audit_client_ca_path).join(&ingress.audit_client_ca_name),
             }),
-        redis: uses_redis(flags).then(|| RedisSettings {
-            address: redis.redis_addr.clone(),
-            username: redis.redis_username.clone(),
-            password: environment.redis_password.clone(),
-            database: redis.redis_db,
-            key_prefix: redis.redis_key_prefix.clone(),
-            tls: !redis.redis_insecure,
-            ca: None,
-            retention: own.author_attribution_ttl,
-        }),
-        redis_ca_file: redis.redis_ca_file.clone(),
+        redis: uses_redis(flags).then(|| RedisAccess::new(flags, environment)),
     })
 }

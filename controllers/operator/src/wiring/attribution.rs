@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use attribution::Resolver;
 use audit::transport::{MemoryTransport, RedisTransport};
 use audit::{Endpoint, Tls, Transport};
@@ -27,7 +27,7 @@ impl Attribution {
         let mut running = Self::default();
         if settings.unused_redis {
             tracing::warn!(
-                "--redis-addr has no effect: only the redis attribution transport uses it"
+                "--redis-addr has no effect: only the redis attribution transport and --journal=redis use it"
             );
         }
         let Some(own) = &settings.attribution else {
@@ -36,15 +36,9 @@ impl Attribution {
             );
             return Ok(running);
         };
-        let transport: Arc<dyn Transport> = match own.redis.clone() {
+        let transport: Arc<dyn Transport> = match &own.redis {
             None => Arc::new(MemoryTransport::default()),
-            Some(mut redis) => {
-                if let Some(path) = &own.redis_ca_file {
-                    let failed = || format!("cannot read --redis-ca-file {}", path.display());
-                    redis.ca = Some(std::fs::read(path).with_context(failed)?);
-                }
-                Arc::new(RedisTransport::new(&redis)?)
-            }
+            Some(redis) => Arc::new(RedisTransport::new(&redis.load()?)?),
         };
         tracing::info!(transport = transport.name(), "author attribution is on");
         let resolver = Resolver::new(own.resolver, metrics.attribution.clone());
@@ -55,7 +49,10 @@ impl Attribution {
             running.shutdown.clone(),
         ));
         if let Some(bound) = servers::bind("audit", &own.listen).await? {
-            let tls = own.tls.clone().map(Tls::load).transpose()?;
+            let tls = own.tls.clone().map(Tls::load).transpose()?.map(|tls| {
+                tls.with_http2(settings.servers.http2)
+                    .reporting_expiry_to(metrics.certificate_expiry.with(["audit"]))
+            });
             if tls.is_none() {
                 tracing::warn!(
                     "--audit-insecure: anybody who reaches the audit port can set commit authors"

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use board::DirectoryWriter;
 use branch::SystemClock;
+use branch::journal::SharedJournals;
 use branch::record::Recorder;
 use fleet::Fleet;
 use reconcilers::{KubeConfigPolicy, Reconcilers, Stop};
@@ -19,7 +20,8 @@ use super::push_receiver;
 use crate::flags::value::Listen;
 use crate::leader_election::Leadership;
 use crate::metrics::Metrics;
-use crate::servers::BindError;
+use crate::redis_journal::RedisStore;
+use crate::servers::Bound;
 use crate::settings::{GitSettings, Settings};
 
 /// Capacity of the queue of reports to be written as Events. It exceeds the number of commits in a full branch buffer,
@@ -27,14 +29,17 @@ use crate::settings::{GitSettings, Settings};
 const OCCURRENCES: usize = 16 * 1024;
 /// The bytes charged to the branch buffer for each pending item.
 const ITEM_CHARGE: usize = 1024;
+/// How long a branch writer waits for Redis when it starts, before it mirrors without the previous leader's journal.
+const JOURNAL_RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The running fleet supervisor and reconcilers.
 pub(super) struct Control {
     reconcilers: JoinSet<()>,
-    receiver: JoinSet<Result<(), BindError>>,
+    receiver: JoinSet<()>,
     fleet: JoinSet<()>,
     stop_reconcilers: Stop,
     stop_fleet: CancellationToken,
+    stop_receiver: CancellationToken,
 }
 
 impl Control {
@@ -44,6 +49,7 @@ impl Control {
         client: kube::Client,
         directory: DirectoryWriter,
         leadership: Option<Leadership>,
+        receiver: Option<Bound>,
         mirrors: &fleet::Mirrors,
         metrics: &mut Metrics,
     ) -> anyhow::Result<Self> {
@@ -67,6 +73,13 @@ impl Control {
         let (mut fleet, handle) = Fleet::new(fleet_settings, directory);
         if let Some(leadership) = &leadership {
             fleet.use_fence(leadership.fence());
+            if let Some(redis) = &settings.journal_redis {
+                fleet.use_shared_journals(SharedJournals {
+                    store: Arc::new(RedisStore::new(&redis.load()?)?),
+                    fence: leadership.fence(),
+                    recovery_timeout: JOURNAL_RECOVERY_TIMEOUT,
+                });
+            }
         }
         fleet.publish_mirrors_to(mirrors.clone());
         let mut control = Self {
@@ -75,6 +88,7 @@ impl Control {
             fleet: JoinSet::new(),
             stop_reconcilers: Stop::default(),
             stop_fleet: CancellationToken::new(),
+            stop_receiver: CancellationToken::new(),
         };
         let stop = control.stop_fleet.clone();
         control.fleet.spawn(fleet.run(stop));
@@ -86,12 +100,13 @@ impl Control {
             announced,
             &mut metrics.registrar,
         )?;
-        if settings.servers.receiver != Listen::Off {
+        if let Some(bound) = receiver {
             control.receiver.spawn(push_receiver::serve(
-                settings.servers.receiver.clone(),
+                bound,
                 reconcilers.receiver_backend(),
+                leadership.clone(),
                 metrics.receiver.clone(),
-                control.stop_reconcilers.orders.clone(),
+                control.stop_receiver.clone(),
             ));
         }
         let stop = control.stop_reconcilers.clone();
@@ -115,8 +130,7 @@ impl Control {
                 Err(error) => anyhow!(error).context("the reconcilers panicked"),
             },
             Some(ended) = self.receiver.join_next() => match ended {
-                Ok(Ok(())) => anyhow!("the push receiver exited unexpectedly"),
-                Ok(Err(error)) => anyhow!(error),
+                Ok(()) => anyhow!("the push receiver exited unexpectedly"),
                 Err(error) => anyhow!(error).context("the push receiver panicked"),
             },
             Some(ended) = self.fleet.join_next() => match ended {
@@ -133,6 +147,12 @@ impl Control {
         while self.fleet.join_next().await.is_some() {}
         self.stop_reconcilers.reports.cancel();
         while self.reconcilers.join_next().await.is_some() {}
+    }
+
+    /// Stops the push receiver, which forwards deliveries to the next leader until then.
+    pub(super) async fn stop_receiver(&mut self) {
+        self.stop_receiver.cancel();
+        while self.receiver.join_next().await.is_some() {}
     }
 }
 

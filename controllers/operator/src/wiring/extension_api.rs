@@ -1,5 +1,6 @@
 //! The extension API: its certificate, its server, its registration, and the views behind it.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,22 +12,24 @@ use aggregation::tls::ServingCertificate;
 use aggregation::trust::{TrustPublisher, watch::watch_config_map};
 use anyhow::anyhow;
 use apiservice::{
-    ApiName, Availability, CertificateKeeper, CertificateReader, RegistrationKeeper,
-    RegistrationMode, RegistrationPlan, SecretName, ServiceName, ServingNames, TlsMode,
+    ApiName, Availability, CertificateKeeper, CertificateReader, Departure, RegistrationKeeper,
+    RegistrationMode, RegistrationPlan, Replicas, SecretName, ServiceName, ServingNames, TlsMode,
     cluster_role_owner,
 };
 use board::DirectoryReader;
+use board::metrics::Family;
 use jiff::Timestamp;
+use prometheus::IntGauge;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use views::{Projector, Views};
+use views::Projector;
 
 use super::api_availability::{self, AvailabilityMetrics};
 use crate::build_info;
-use crate::flags::api::Registration;
+use crate::flags::api::{self as flags, Registration};
 use crate::leader_election::Leadership;
-use crate::servers::{self, Check, Readiness};
+use crate::servers::{Bound, Check, Readiness};
 use crate::settings::{ApiSettings, IdentitySettings};
 
 /// The name under which the operator writes its APIService.
@@ -46,6 +49,15 @@ pub(super) struct ExtensionApi {
     stop: CancellationToken,
 }
 
+/// The listener of the extension API.
+pub(super) struct Listener {
+    pub(super) bound: Bound,
+    /// The address at which other replicas reach it.
+    pub(super) advertised: Option<SocketAddr>,
+    /// The metric for the expiry of its certificate.
+    pub(super) certificate_expiry: Family<IntGauge, 1>,
+}
+
 /// The APIService registration and the task that maintains it.
 struct Registered {
     keeper: Arc<RegistrationKeeper>,
@@ -57,12 +69,13 @@ impl ExtensionApi {
     /// Starts serving and, once everything is ready, registers.
     pub(super) async fn start(
         settings: &ApiSettings,
+        listener: Option<Listener>,
         client: kube::Client,
         directory: DirectoryReader,
         mirrors: fleet::Mirrors,
         leadership: Option<Leadership>,
         readiness: &Readiness,
-    ) -> anyhow::Result<Self> {
+    ) -> Self {
         let mut api = Self {
             tasks: JoinSet::new(),
             registration: None,
@@ -70,8 +83,13 @@ impl ExtensionApi {
             leaving: CancellationToken::new(),
             stop: CancellationToken::new(),
         };
-        let Some(bound) = servers::bind("api", &settings.listen).await? else {
-            return Ok(api);
+        let Some(Listener {
+            bound,
+            advertised,
+            certificate_expiry,
+        }) = listener
+        else {
+            return api;
         };
         let service = ServiceName {
             namespace: settings.service.namespace.to_string(),
@@ -79,7 +97,11 @@ impl ExtensionApi {
             port: settings.service.port,
         };
         let certificate = Arc::new(ServingCertificate::new());
-        let issued = api.keep_certificate(client.clone(), &service, Arc::clone(&certificate));
+        let issuer = certificate_keeper(settings, client.clone(), &service);
+        api.spawn_until_stop(|stop| issuer.clone().run(stop));
+        let (issued, served) = (issuer.reader(), Arc::clone(&certificate));
+        api.spawn_until_stop(|stop| install_certificates(issued, served, certificate_expiry, stop));
+        let replicas = advertised.map(|own| replicas(own, Arc::clone(&certificate)));
         let server = api.server(client.clone(), directory, mirrors, leadership, certificate);
         let (listener, stop) = (bound.into_listener(), api.stop.clone());
         let serving = Arc::clone(&server);
@@ -87,29 +109,9 @@ impl ExtensionApi {
             .spawn(async move { Ok(serving.serve(listener, stop).await?) });
         let ready = readiness.clone();
         api.spawn_until_stop(|stop| report_readiness(server, ready, stop));
-        api.register(settings, client, service, issued, readiness)
+        api.register(settings, client, service, issuer, replicas, readiness)
             .await;
-        Ok(api)
-    }
-
-    /// Issues the serving certificate, keeps it fresh and hands it to the listener.
-    fn keep_certificate(
-        &mut self,
-        client: kube::Client,
-        service: &ServiceName,
-        certificate: Arc<ServingCertificate>,
-    ) -> CertificateReader {
-        let secret = SecretName {
-            namespace: service.namespace.clone(),
-            name: format!("{}-api-tls", service.name),
-        };
-        let names = ServingNames::of(service, "cluster.local");
-        let keeper = CertificateKeeper::new(client, secret, TlsMode::SelfManaged(names));
-        let reader = keeper.reader();
-        self.spawn_until_stop(|stop| keeper.run(stop));
-        let installing = reader.clone();
-        self.spawn_until_stop(|stop| install_certificates(installing, certificate, stop));
-        reader
+        api
     }
 
     /// Builds the server and keeps its views and authentication configuration up to date.
@@ -124,11 +126,6 @@ impl ExtensionApi {
         let planner = Arc::new(preview::Previewer::new(mirrors));
         let (projector, views) = Projector::new(directory, planner, Timestamp::now);
         self.spawn_until_stop(|stop| projector.run(stop));
-        if let Some(leadership) = leadership {
-            views.set_standby(true);
-            let views = views.clone();
-            self.spawn_until_stop(|stop| end_standby(views, leadership, stop));
-        }
         let trust = TrustPublisher::new();
         let access = KubeAccess::new(client.clone());
         let server = ApiServer::new(Parts {
@@ -145,7 +142,10 @@ impl ExtensionApi {
             limits: Limits::STANDARD,
         });
         self.spawn_until_stop(|stop| async move { watch_config_map(client, &trust, stop).await });
-        Arc::new(server)
+        Arc::new(match leadership {
+            Some(leadership) => server.with_leader(leadership.api),
+            None => server,
+        })
     }
 
     async fn register(
@@ -153,7 +153,8 @@ impl ExtensionApi {
         settings: &ApiSettings,
         client: kube::Client,
         service: ServiceName,
-        certificate: CertificateReader,
+        issuer: CertificateKeeper,
+        replicas: Option<Replicas>,
         readiness: &Readiness,
     ) {
         let mode = match settings.registration {
@@ -183,8 +184,13 @@ impl ExtensionApi {
         };
         let (changes, availability) = mpsc::channel(1);
         self.availability = Some(availability);
-        let keeper = RegistrationKeeper::new(client, plan, FIELD_MANAGER)
-            .checking_availability(settings.unavailable_timeout, changes);
+        let certificate = issuer.reader();
+        let mut keeper = RegistrationKeeper::new(client, plan, FIELD_MANAGER)
+            .checking_availability(settings.unavailable_timeout, changes)
+            .refreshing(issuer);
+        if let Some(replicas) = replicas {
+            keeper = keeper.among(replicas);
+        }
         let keeper = Arc::new(keeper);
         let keeping = CancellationToken::new();
         let mut task = JoinSet::new();
@@ -231,19 +237,25 @@ impl ExtensionApi {
         }
     }
 
-    /// Removes the APIService while the server is still running.
-    pub(super) async fn deregister(&mut self) {
+    /// Removes the APIService while the server is still running, unless another replica is ready. Returns whether it
+    /// stays registered.
+    pub(super) async fn deregister(&mut self) -> bool {
         self.leaving.cancel();
         let Some(mut registered) = self.registration.take() else {
-            return;
+            return false;
         };
         registered.keeping.cancel();
         while registered.task.join_next().await.is_some() {}
-        if let Err(error) = registered.keeper.remove(REMOVAL).await {
+        let departure = registered.keeper.leave(REMOVAL).await;
+        if let Err(error) = &departure {
             tracing::error!(%error, "the APIService could not be removed; delete it by hand, because without \
                  a server behind it no namespace of the cluster can be deleted");
         }
-        tokio::time::sleep(GRACE).await;
+        let is_kept = matches!(departure, Ok(Departure::Kept));
+        if !is_kept {
+            tokio::time::sleep(GRACE).await;
+        }
+        is_kept
     }
 
     /// Stops serving.
@@ -264,25 +276,49 @@ impl ExtensionApi {
     }
 }
 
-/// Takes the standby warning off the views once this process holds the Lease.
-async fn end_standby(views: Views, leadership: Leadership, stop: CancellationToken) {
-    stop.run_until_cancelled(leadership.acquired()).await;
-    views.set_standby(false);
-    stop.cancelled().await;
+fn certificate_keeper(
+    settings: &ApiSettings,
+    client: kube::Client,
+    service: &ServiceName,
+) -> CertificateKeeper {
+    let secret = SecretName {
+        namespace: service.namespace.clone(),
+        name: settings.tls_secret.clone(),
+    };
+    let mode = match settings.tls_mode {
+        flags::TlsMode::OperatorMade => {
+            TlsMode::SelfManaged(ServingNames::of(service, "cluster.local"))
+        }
+        flags::TlsMode::Secret => TlsMode::FromSecret,
+    };
+    CertificateKeeper::new(client, secret, mode)
+}
+
+fn replicas(own: SocketAddr, certificate: Arc<ServingCertificate>) -> Replicas {
+    Replicas {
+        own,
+        probe: Box::new(move |address| {
+            let certificate = Arc::clone(&certificate);
+            Box::pin(async move { aggregation::replica::is_ready(address, &certificate).await })
+        }),
+    }
 }
 
 /// Hands each new certificate to the listener.
 async fn install_certificates(
     mut reader: CertificateReader,
     certificate: Arc<ServingCertificate>,
+    expiry: Family<IntGauge, 1>,
     stop: CancellationToken,
 ) {
     loop {
         let serving = reader.borrow_and_update().clone();
-        if let Some(serving) = serving
-            && let Err(error) = certificate.install(&serving.chain, serving.key.expose())
-        {
-            tracing::error!(%error, "the serving certificate cannot be used; keeping the previous one");
+        if let Some(serving) = serving {
+            if let Err(error) = certificate.install(&serving.chain, serving.key.expose()) {
+                tracing::error!(%error, "the serving certificate cannot be used; keeping the previous one");
+            } else if let Some(expires) = serving.expires {
+                expiry.with(["api"]).set(expires.as_second());
+            }
         }
         tokio::select! {
             () = stop.cancelled() => return,

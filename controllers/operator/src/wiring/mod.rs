@@ -11,21 +11,31 @@ mod extension_api;
 mod push_receiver;
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use aggregation::ServingCertificate;
 use anyhow::Context;
 use board::DirectoryWriter;
-use prometheus::Registry;
+use board::metrics::Family;
+use prometheus::{IntGauge, Registry};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::attribution::Attribution;
 use crate::flags::value::Listen;
-use crate::leader_election::Election;
+use crate::leader_election::{Addresses, Election};
 use crate::metrics::Metrics;
-use crate::servers::{self, Readiness, health, scrape};
-use crate::settings::Settings;
+use crate::servers::security::{CertificateFiles, Security, install_self_signed};
+use crate::servers::{self, Bound, Readiness, health, scrape};
+use crate::settings::{MetricsSecurity, Settings};
 use control::Control;
-use extension_api::ExtensionApi;
+use extension_api::{ExtensionApi, Listener};
+
+/// How long a replica keeps serving after it has failed its readiness, so that the Service can drop it first.
+const ENDPOINT_REMOVAL: Duration = Duration::from_secs(5);
+/// How long a process that has lost the Lease gets to stop. It may not push, so a drain would gain nothing.
+const STOP_WITHOUT_LEASE: Duration = Duration::from_secs(5);
 
 /// Runs the operator until `shutdown` is cancelled or a part that everything needs has failed.
 ///
@@ -45,7 +55,14 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         .context(
             "cannot load the cluster configuration; run in a Pod, or use --kubeconfig or KUBECONFIG",
         )?;
-    let mut election = Election::start(&settings, client.clone());
+    let api_bound = servers::bind("api", &settings.api.listen).await?;
+    let receiver_bound = servers::bind("receiver", &settings.servers.receiver).await?;
+    let addresses = Addresses {
+        api: advertise(&settings, api_bound.as_ref()),
+        receiver: advertise(&settings, receiver_bound.as_ref()),
+    };
+    let mut election =
+        Election::start(&settings, client.clone(), addresses, metrics.leader.clone());
     let leadership = election.leadership.clone();
     let mirrors = fleet::Mirrors::default();
     let mut control = Control::start(
@@ -53,37 +70,61 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         client.clone(),
         directory,
         leadership,
+        receiver_bound,
         &mirrors,
         &mut metrics,
     )?;
     let (registry, _) = metrics.registrar.finish();
     let last = CancellationToken::new();
-    let mut servers = serve_beside(&settings, &readiness, registry, &last).await?;
+    let expiry = metrics.certificate_expiry;
+    let mut servers =
+        serve_beside(&settings, &readiness, registry, &client, &expiry, &last).await?;
+    let listener = api_bound.map(|bound| Listener {
+        bound,
+        advertised: addresses.api,
+        certificate_expiry: expiry,
+    });
     let mut api = ExtensionApi::start(
         &settings.api,
+        listener,
         client.clone(),
         directory_reader,
         mirrors,
         election.leadership.clone(),
         &readiness,
     )
-    .await?;
+    .await;
     api.publish_availability(client, settings.identity.clone(), metrics.availability);
 
+    let mut has_lost_lease = false;
     let failed = tokio::select! {
         () = shutdown.cancelled() => None,
         error = control.failed() => Some(error),
         error = api.failed() => Some(error),
         error = attribution.failed() => Some(error),
-        error = election.failed() => Some(error),
+        error = election.failed() => {
+            has_lost_lease = true;
+            Some(error)
+        }
     };
     if failed.is_none() {
         attribution.drain().await;
     }
     readiness.shut_down();
-    api.deregister().await;
-    control.stop().await;
+    let endpoint_removed_at = Instant::now() + ENDPOINT_REMOVAL;
+    let stays_registered = api.deregister().await;
+    if has_lost_lease {
+        tokio::time::timeout(STOP_WITHOUT_LEASE, control.stop())
+            .await
+            .ok();
+    } else {
+        control.stop().await;
+    }
     election.release().await;
+    if stays_registered && failed.is_none() {
+        tokio::time::sleep_until(endpoint_removed_at).await;
+    }
+    control.stop_receiver().await;
     api.stop().await;
     attribution.stop().await;
     last.cancel();
@@ -93,11 +134,23 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
     failed.map_or(Ok(()), Err)
 }
 
+/// Returns the address at which other replicas reach a listener.
+fn advertise(settings: &Settings, bound: Option<&Bound>) -> Option<std::net::SocketAddr> {
+    let bound = bound?.address();
+    let advertised = settings.identity.advertised(bound);
+    if advertised.is_none() && settings.lease.is_some() {
+        tracing::warn!(address = %bound, "POD_IP is not set, so other replicas cannot forward requests to this listener");
+    }
+    advertised
+}
+
 /// Starts the servers for probes and metrics.
 async fn serve_beside(
     settings: &Settings,
     readiness: &Readiness,
     registry: Registry,
+    client: &kube::Client,
+    certificate_expiry: &Family<IntGauge, 1>,
     last: &CancellationToken,
 ) -> anyhow::Result<JoinSet<()>> {
     let mut servers = JoinSet::new();
@@ -106,11 +159,36 @@ async fn serve_beside(
         let answer = Arc::new(move |path: &str, query: Option<&str>| {
             health::answer(path, query, &readiness)
         });
-        servers.spawn(servers::serve(bound, answer, last.clone()));
+        servers.spawn(servers::serve(bound, answer, None, last.clone()));
     }
     if let Some(bound) = servers::bind("metrics", &settings.servers.metrics).await? {
         let answer = Arc::new(move |path: &str, _: Option<&str>| scrape::answer(path, &registry));
-        servers.spawn(servers::serve(bound, answer, last.clone()));
+        let certificate = Arc::new(ServingCertificate::new());
+        match &settings.servers.metrics_security {
+            MetricsSecurity::Insecure => {
+                servers.spawn(servers::serve(bound, answer, None, last.clone()));
+                return Ok(servers);
+            }
+            MetricsSecurity::SelfSigned => install_self_signed(&certificate)?,
+            MetricsSecurity::Files(paths) => {
+                let files = CertificateFiles {
+                    paths: paths.clone(),
+                    certificate: Arc::clone(&certificate),
+                    expiry: certificate_expiry.with(["metrics"]),
+                };
+                files
+                    .load()
+                    .context("cannot load the certificate in --metrics-cert-path")?;
+                servers.spawn(files.reload(last.clone()));
+            }
+        }
+        let security = Security::new(certificate, settings.servers.http2, client.clone())?;
+        servers.spawn(servers::serve(
+            bound,
+            answer,
+            Some(Arc::new(security)),
+            last.clone(),
+        ));
     }
     Ok(servers)
 }

@@ -1,22 +1,28 @@
 //! The listener for push notices.
 
-use receiver::{Handler, Limits, Metrics};
+use aggregation::Leader;
+use receiver::{Destination, Handler, Limits, Metrics};
 use reconcilers::ReceiverBackend;
 use tokio_util::sync::CancellationToken;
 
-use crate::flags::value::Listen;
-use crate::servers::{self, BindError};
+use crate::leader_election::Leadership;
+use crate::servers::Bound;
 
-/// Serves push notices until `shutdown` is cancelled. Returns at once if the listener is off.
+/// Serves push notices until `shutdown` is cancelled. A standby forwards them to the leader.
 pub(super) async fn serve(
-    listen: Listen,
+    bound: Bound,
     backend: ReceiverBackend,
+    leadership: Option<Leadership>,
     metrics: Metrics,
     shutdown: CancellationToken,
-) -> Result<(), BindError> {
-    if let Some(bound) = servers::bind("receiver", &listen).await? {
-        let handler = Handler::new(backend, Limits::default(), metrics);
-        receiver::serve(bound.into_listener(), handler, shutdown).await;
+) {
+    let mut handler = Handler::new(backend, Limits::default(), metrics);
+    if let Some(leadership) = leadership {
+        handler = handler.routed_by(move || match *leadership.receiver.borrow() {
+            Leader::ThisProcess => Destination::Local,
+            Leader::At(address) => Destination::Leader(address),
+            Leader::Unknown => Destination::Nowhere,
+        });
     }
-    Ok(())
+    receiver::serve(bound.into_listener(), handler, shutdown).await;
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use board::metrics::Registrar;
 use receiver::{
-    Backend, Endpoint, Handler, Limits, Metrics, Push, Rejection, Routed, Sender, Token,
+    Backend, Destination, Endpoint, Handler, Limits, Metrics, Push, Rejection, Routed, Sender,
+    Token,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -63,6 +64,10 @@ struct Server {
 impl Server {
     /// Starts a server that times out no sooner than `timeout`.
     async fn start(timeout: Duration) -> Self {
+        Self::start_replica(timeout, Destination::Local).await
+    }
+
+    async fn start_replica(timeout: Duration, destination: Destination) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let counts = Arc::new(Counts::default());
@@ -72,6 +77,7 @@ impl Server {
             ..Limits::default()
         };
         let handler = Handler::new(OneReceiver(Arc::clone(&counts)), limits, metrics);
+        let handler = handler.routed_by(move || destination);
         let mut task = JoinSet::new();
         task.spawn(receiver::serve(listener, handler, CancellationToken::new()));
         Self {
@@ -174,4 +180,26 @@ async fn a_slow_body_times_out_and_frees_its_slot() {
         let stream = server.begin("POST /current", TOKEN, "Content-Length: 100");
         assert_eq!(status(&finish(stream.await, "").await), "408");
     }
+}
+
+#[tokio::test]
+async fn a_standby_forwards_a_delivery_once_and_the_leader_verifies_it() {
+    let leader = Server::start(NEVER).await;
+    let standby = Server::start_replica(NEVER, Destination::Leader(leader.address)).await;
+    assert_eq!(
+        status(&standby.send("POST /current", TOKEN, PUSH).await),
+        "202"
+    );
+    assert_eq!(
+        status(&standby.send("POST /current", "wrong", PUSH).await),
+        "404"
+    );
+    for destination in [Destination::Leader(standby.address), Destination::Nowhere] {
+        let other = Server::start_replica(NEVER, destination).await;
+        assert_eq!(
+            status(&other.send("POST /current", TOKEN, PUSH).await),
+            "503"
+        );
+    }
+    assert_eq!((standby.pushes(), leader.pushes()), (0, 1));
 }

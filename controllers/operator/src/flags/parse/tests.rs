@@ -17,9 +17,9 @@ fn read(words: &[&str]) -> Parsed {
     parse(words.iter().map(ToString::to_string), &environment())
 }
 
-fn accepted(words: &[&str]) -> (CommandLine, Vec<&'static str>) {
+fn accepted(words: &[&str]) -> CommandLine {
     match read(words) {
-        Parsed::Act(line, notices) => (*line, notices.iter().map(|notice| notice.flag).collect()),
+        Parsed::Act(line) => *line,
         other => panic!("{words:?} became {other:?}"),
     }
 }
@@ -33,8 +33,7 @@ fn refused(words: &[&str]) -> Vec<String> {
 
 #[test]
 fn without_a_word_the_documented_defaults_hold_and_attribution_is_off() {
-    let (line, notices) = accepted(&[]);
-    let flags = line.flags;
+    let flags = accepted(&[]).flags;
     assert_eq!(flags.git.branch_buffer_max_size.bytes(), 8 << 20);
     assert_eq!(flags.git.git_refresh_interval, Duration::from_secs(600));
     assert_eq!(
@@ -44,13 +43,12 @@ fn without_a_word_the_documented_defaults_hold_and_attribution_is_off() {
     assert_eq!(flags.servers.metrics_bind_address, Listen::Off);
     assert_eq!(flags.ingress.receiver_bind_address, Listen::Off);
     assert!(!flags.attribution.author_attribution);
-    assert!(notices.is_empty(), "{notices:?}");
 }
 
 #[test]
 fn an_audit_certificate_turns_attribution_on_and_redis_is_used_only_when_it_is_named() {
     let transport = |words: &[&str]| {
-        let flags = accepted(words).0.flags.attribution;
+        let flags = accepted(words).flags.attribution;
         assert!(flags.author_attribution);
         flags.author_attribution_transport
     };
@@ -71,7 +69,7 @@ fn an_audit_certificate_turns_attribution_on_and_redis_is_used_only_when_it_is_n
 
 #[test]
 fn booleans_are_read_as_go_reads_them() {
-    let (line, notices) = accepted(&[
+    let line = accepted(&[
         "--metrics-insecure",
         "-metrics-bind-address=:0",
         "--author-attribution=false",
@@ -85,14 +83,13 @@ fn booleans_are_read_as_go_reads_them() {
     assert!(!line.flags.attribution.author_attribution);
     assert!(line.flags.git.insecure_allow_git_http);
     assert!(!line.flags.redis.redis_insecure, "the last of several wins");
-    assert_eq!(notices, ["--enable-http2"]);
     // Go never takes the next word as the value of a boolean.
     assert_eq!(refused(&["--enable-http2", "false"]).len(), 1);
 }
 
 #[test]
 fn a_value_may_be_the_next_word() {
-    let (line, _) = accepted(&[
+    let line = accepted(&[
         "--author-attribution-transport",
         "memory",
         "-git-refresh-interval",
@@ -125,14 +122,14 @@ fn every_problem_is_told_in_one_run() {
     ]);
     let starts = [
         "--author-attribution-ttl: \"0s\" is not allowed; allowed: a duration above zero",
-        "--no-such-flag: not accepted; expected a name listed by --help",
+        "unexpected argument '--no-such-flag' found",
         "--redis-db: \"minus one\" is not allowed",
         "--health-probe-bind-address: \"8081\" is not allowed; allowed: 0 (off), :PORT",
         "--author-attribution-transport: \"carrier-pigeon\" is not allowed; allowed: redis, memory",
         "--in-cluster-kube-providers: \"a/b,*/c\" is not allowed",
         "--zap-encoder: \"xml\" is not allowed; allowed: json, console",
         "--redis-key-prefix: \"a b\" is not allowed",
-        "--metrics-bind-address: \":8080\" is not allowed",
+        "--replica-count: \"2\" is not allowed",
         "--git-cycle-timeout: \"300s\" is not allowed; allowed: at least the value of --git-call-timeout",
     ];
     for start in starts {
@@ -145,10 +142,14 @@ fn every_problem_is_told_in_one_run() {
 
 #[test]
 fn rules_over_several_flags_are_checked() {
-    let cases: [(&[&str], &str); 9] = [
+    let cases: [(&[&str], &str); 11] = [
         (&["--redis-addr="], "--redis-addr"),
         (
-            &["--author-attribution-transport=memory", "--replica-count=2"],
+            &[
+                "--author-attribution-transport=memory",
+                "--replica-count=2",
+                "--leader-elect",
+            ],
             "--author-attribution-transport",
         ),
         (
@@ -163,8 +164,13 @@ fn rules_over_several_flags_are_checked() {
             "--author-attribution-audit-route-annotation-key",
         ),
         (&["--author-attribution=true"], "--audit-cert-path"),
-        (&["--metrics-bind-address=:8080"], "--metrics-bind-address"),
-        (&["--api-tls-mode=secret"], "--api-tls-mode"),
+        (
+            &["--metrics-cert-path=/tls", "--metrics-insecure"],
+            "--metrics-cert-path",
+        ),
+        (&["--replica-count=2"], "--replica-count"),
+        (&["--journal=redis", "--leader-elect"], "--journal"),
+        (&["--journal=redis", "--redis-addr=a:1"], "--journal"),
         (&["--git-cycle-timeout=1m"], "--git-cycle-timeout"),
         (&["--redis-key-prefix="], "--redis-key-prefix"),
     ];
@@ -183,7 +189,13 @@ fn rules_over_several_flags_are_checked() {
         &["--author-attribution", "--audit-bind-address=0"],
         &["--author-attribution", "--audit-cert-path=/tls"],
         &["--metrics-bind-address=:8080", "--metrics-insecure"],
-        &["--api-tls-mode=secret", "--api-bind-address=0"],
+        &["--metrics-bind-address=:8443", "--api-tls-mode=secret"],
+        &[
+            "--journal=redis",
+            "--redis-addr=a:1",
+            "--leader-elect",
+            "--replica-count=2",
+        ],
     ] {
         accepted(words);
     }
@@ -214,7 +226,7 @@ fn the_buffer_size_may_come_from_the_environment_and_the_flag_wins() {
             ..environment()
         };
         match parse(words.iter().map(ToString::to_string), &environment) {
-            Parsed::Act(line, _) => Ok(line.flags.git.branch_buffer_max_size.bytes()),
+            Parsed::Act(line) => Ok(line.flags.git.branch_buffer_max_size.bytes()),
             Parsed::Refuse(problems) => Err(problems[0].field.clone()),
             Parsed::Print(text) => panic!("{text}"),
         }
@@ -225,22 +237,10 @@ fn the_buffer_size_may_come_from_the_environment_and_the_flag_wins() {
 }
 
 #[test]
-fn a_flag_without_its_feature_says_so_when_it_is_set() {
-    let quiet = "--author-attribution=false";
-    let cases = [("--replica-count=2", "--replica-count")];
-    for (word, flag) in cases {
-        assert_eq!(accepted(&[quiet, word]).1, [flag]);
-    }
-    for word in [
-        "--redis-addr=",
-        "--commit-request-ttl=48h",
-        "--default-known-hosts-configmap=hosts",
-        "--insecure-allow-missing-known-hosts",
-        "--insecure-kubeconfig-exec",
-        "--insecure-kubeconfig-tls",
-    ] {
-        assert!(accepted(&[quiet, word]).1.is_empty(), "{word}");
-    }
+fn an_unknown_flag_gets_claps_message_and_suggestion() {
+    let expected =
+        "unexpected argument '--kubeconfg' found; tip: a similar argument exists: '--kubeconfig'";
+    assert_eq!(refused(&["--kubeconfg=/home/me/config"]), [expected]);
 }
 
 #[test]
@@ -248,6 +248,7 @@ fn what_may_be_a_secret_is_not_repeated() {
     for words in [
         &["--redis-password=hunter2"][..],
         &["--redis-password", "hunter2"],
+        &["redis-password=hunter2"],
         &["--redis-addr=redis://u:hunter2@valkey:6379"],
     ] {
         let problems = refused(words);
@@ -274,7 +275,7 @@ fn printing_a_page_needs_no_namespace() {
         ["docs".to_owned(), "flags".to_owned()],
         &Environment::default(),
     );
-    assert!(matches!(parsed, Parsed::Act(line, _) if line.command.is_some()));
+    assert!(matches!(parsed, Parsed::Act(line) if line.command.is_some()));
     assert_eq!(refused(&["docs", "poems"]).len(), 1);
     assert_eq!(refused(&["walk"]).len(), 1);
 }

@@ -322,14 +322,6 @@ fn paths(value: &Value, prefix: &str, found: &mut Vec<String>) {
 }
 
 #[test]
-fn the_default_values_ask_for_nothing_that_is_not_built() {
-    match parsed(&rendered(&json!({}))) {
-        Parsed::Act(_, not_built) => assert_eq!(not_built, []),
-        other => panic!("{other:?}"),
-    }
-}
-
-#[test]
 fn every_value_reaches_its_flag_and_the_operator_reads_it() {
     let chart = rendered(&every_value());
     for &(path, _, argument) in REACHES {

@@ -1,0 +1,127 @@
+//! Redis as the store of the shared journals: one hash per branch, changed by one script.
+
+#[cfg(test)]
+mod tests;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use audit::transport::RedisSettings;
+use branch::journal::shared::{Records, SharedStore, StoreError, Update};
+use model::Uid;
+use redis::{Client, Cmd, Connection, FromRedisValue, RedisResult};
+
+/// The field with the writer's token.
+const WRITER: &str = "writer";
+/// The timeout for connecting, and for each read and write.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// A journal expires a week after its last update, which removes those of GitBranches that were deleted unnoticed.
+const TTL_SECONDS: u64 = 7 * 86_400;
+const MAX_IDLE_CONNECTIONS: usize = 8;
+
+/// Arguments: the expected token, the new one, whether to replace, the TTL, then pairs of a name and a record. An empty
+/// record removes. The new token is accepted too, so that an update can be sent again.
+const UPDATE: &str = "
+local writer = redis.call('HGET', KEYS[1], 'writer') or ''
+if writer ~= ARGV[1] and writer ~= ARGV[2] then return 0 end
+if ARGV[3] == '1' then redis.call('DEL', KEYS[1]) end
+redis.call('HSET', KEYS[1], 'writer', ARGV[2])
+for i = 5, #ARGV, 2 do
+  if ARGV[i + 1] == '' then redis.call('HDEL', KEYS[1], ARGV[i])
+  else redis.call('HSET', KEYS[1], ARGV[i], ARGV[i + 1]) end
+end
+redis.call('EXPIRE', KEYS[1], ARGV[4])
+return 1
+";
+
+/// Connects on first use, and again after an error.
+pub(crate) struct RedisStore {
+    client: Client,
+    address: String,
+    key_prefix: String,
+    idle: Mutex<Vec<Connection>>,
+}
+
+impl RedisStore {
+    pub(crate) fn new(settings: &RedisSettings) -> anyhow::Result<Self> {
+        Ok(Self {
+            client: settings.client()?,
+            address: settings.address.clone(),
+            key_prefix: settings.key_prefix.clone(),
+            idle: Mutex::default(),
+        })
+    }
+
+    fn key(&self, branch: &Uid) -> String {
+        format!("{}:journal:v1:{}", self.key_prefix, branch.as_str())
+    }
+
+    fn query<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, StoreError> {
+        // An idle connection may have been closed meanwhile.
+        let idle = self.idle().pop();
+        if let Some(Ok(value)) = idle.map(|connection| self.query_on(connection, command)) {
+            return Ok(value);
+        }
+        let result = self
+            .connect()
+            .and_then(|connection| self.query_on(connection, command));
+        result.map_err(|error| StoreError(format!("Redis at {}: {error}", self.address)))
+    }
+
+    /// Keeps the connection only after a success.
+    fn query_on<T: FromRedisValue>(
+        &self,
+        mut connection: Connection,
+        command: &Cmd,
+    ) -> RedisResult<T> {
+        let value = command.query(&mut connection)?;
+        let mut idle = self.idle();
+        if idle.len() < MAX_IDLE_CONNECTIONS {
+            idle.push(connection);
+        }
+        Ok(value)
+    }
+
+    fn connect(&self) -> RedisResult<Connection> {
+        let connection = self.client.get_connection_with_timeout(TIMEOUT)?;
+        connection.set_read_timeout(Some(TIMEOUT))?;
+        connection.set_write_timeout(Some(TIMEOUT))?;
+        Ok(connection)
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Vec<Connection>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl SharedStore for RedisStore {
+    fn writer(&self, branch: &Uid) -> Result<String, StoreError> {
+        let writer: Option<String> =
+            self.query(redis::cmd("HGET").arg(self.key(branch)).arg(WRITER))?;
+        Ok(writer.unwrap_or_default())
+    }
+
+    fn records(&self, branch: &Uid) -> Result<Records, StoreError> {
+        let mut records: Records = self.query(redis::cmd("HGETALL").arg(self.key(branch)))?;
+        records.remove(WRITER);
+        Ok(records)
+    }
+
+    fn update(&self, branch: &Uid, update: &Update) -> Result<bool, StoreError> {
+        let mut command = redis::cmd("EVAL");
+        command.arg(UPDATE).arg(1).arg(self.key(branch));
+        command.arg(&update.expected).arg(&update.writer);
+        command.arg(u8::from(update.replace)).arg(TTL_SECONDS);
+        for (name, record) in &update.put {
+            command.arg(name).arg(record.as_slice());
+        }
+        for name in &update.remove {
+            command.arg(name).arg("");
+        }
+        self.query(&command)
+    }
+
+    fn delete(&self, branch: &Uid) -> Result<(), StoreError> {
+        self.query(redis::cmd("DEL").arg(self.key(branch)))
+    }
+}
