@@ -86,3 +86,40 @@ impl<'a> RenderedFolder<'a> {
         without_namespace(wanted_whole(rendered, live, &self.policy.defaults))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use model::sanitize::sanitize;
+    use model::{FieldPath, LiveObject, ServedType, TypeId};
+    use serde_json::json;
+
+    use crate::plan::Defaults;
+    use crate::plan::sensitive::wanted_open;
+
+    #[test]
+    fn a_changed_key_of_a_secret_is_written_to_string_data_alone() {
+        let served = ServedType {
+            type_id: TypeId::new("", "secrets"),
+            version: "v1".to_owned(),
+            kind: "Secret".to_owned(),
+            namespaced: true,
+            sensitive: true,
+        };
+        let metadata = json!({"name": "db", "namespace": "team-a"});
+        let value = json!({"metadata": metadata, "data": {"edited": "bmV3", "pushed": "b2xk"}});
+        let live = LiveObject {
+            served: served.into(),
+            value: value.as_object().unwrap().clone(),
+        };
+        let fields = vec![FieldPath::of_keys(&["data", "edited"])];
+        let object = sanitize(&live).unwrap().restricted_to(Some(fields));
+        let document = |edited: &str| {
+            let texts = json!({"edited": edited, "pushed": "unapplied"});
+            json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": texts})
+        };
+        assert_eq!(
+            wanted_open(&document("old"), &object, &Defaults::builtin()),
+            document("new")
+        );
+    }
+}
