@@ -42,6 +42,7 @@ mod proxy;
 mod push_receiver;
 mod record;
 mod recovery;
+mod replicas;
 mod rivals;
 mod saves;
 mod soak;
