@@ -27,7 +27,7 @@ const UNREADABLE_INTERVAL: Duration = Duration::from_secs(3);
 #[derive(Debug, PartialEq)]
 pub(super) struct Decision {
     pub(super) action: Action,
-    /// `None` while a dispatcher starts, so that a restart does not make the conditions flap.
+    /// `None` while the client or the dispatcher starts, so that a restart does not make the conditions flap.
     pub(super) status: Option<Status>,
     pub(super) next: Duration,
 }
@@ -76,6 +76,15 @@ pub(super) fn decide(observed: &Observed) -> Decision {
     let subject = &observed.subject;
     let claim = &subject.claim;
     let eligibility = eligibility(observed);
+    if let (Eligibility::Blocked(problem), None) = (&eligibility, &subject.dispatcher)
+        && problem.reason == Reason::Checking
+    {
+        return Decision {
+            action: Action::Nothing,
+            status: None,
+            next: UNREADABLE_INTERVAL,
+        };
+    }
     let action = action(observed, &eligibility);
     let progress = subject.dispatcher.as_ref();
     let progress = progress
@@ -111,7 +120,9 @@ pub(super) fn decide(observed: &Observed) -> Decision {
             .or(claim.handled_request().map(str::to_owned)),
     };
     let next = match problem.map(|problem| problem.reason) {
-        Some(Reason::Unreachable | Reason::KubeProviderNotReady) => UNREADABLE_INTERVAL,
+        Some(Reason::Checking | Reason::Unreachable | Reason::KubeProviderNotReady) => {
+            UNREADABLE_INTERVAL
+        }
         Some(_) if observed.inspection.is_some() || claim.has_finalizer() => RECOVERY_INTERVAL,
         _ if claim.key.kind == ApplierKind::Flux => FLUX_INTERVAL,
         _ => ARGOCD_INTERVAL,
@@ -422,7 +433,7 @@ fn configured(observed: &Observed, problem: Option<&Problem>, set: &mut Conditio
             return set.note(type_, ConditionStatus::Unknown, reason.as_str(), message);
         }
         Reason::NotBound if is_undecided => Verdict::Unknown,
-        Reason::Unreachable | Reason::KubeProviderNotReady => Verdict::Unknown,
+        Reason::Checking | Reason::Unreachable | Reason::KubeProviderNotReady => Verdict::Unknown,
         Reason::ApplierNotFound => Verdict::Progressing,
         _ => Verdict::Stalled,
     };

@@ -168,13 +168,14 @@ fn not_ready(stores: &Stores, place: &NamespacedName) -> Problem {
     let provider = place.find(&stores.kube_providers);
     let status = provider.as_ref().and_then(|one| one.status.as_ref());
     let published = status.map_or(&[][..], |status| status.conditions.as_slice());
-    let message = match conditions::is_ready(published) {
-        true => format!("waiting for the client of KubeProvider {place}"),
-        false => format!(
-            "KubeProvider {place} is not Ready; {}",
-            conditions::own_words(published)
-        ),
-    };
+    if conditions::is_ready(published) {
+        let message = format!("this process has not reconciled KubeProvider {place} yet");
+        return Problem::new(Reason::Checking, message);
+    }
+    let message = format!(
+        "KubeProvider {place} is not Ready; {}",
+        conditions::own_words(published)
+    );
     Problem::new(Reason::KubeProviderNotReady, message)
 }
 

@@ -280,3 +280,16 @@ fn a_successor_takes_over_once_the_holder_has_flushed() {
     let abandoned = with(leaving(Stage::AwaitingSuccessor), candidate("c", stuck));
     assert_eq!(goal(&abandoned), HAND_BACK);
 }
+
+#[test]
+fn a_restart_keeps_the_conditions_until_the_applier_can_be_read() {
+    let restarted = Candidate {
+        dispatcher: None,
+        ..holding()
+    };
+    let decision = decide(&Observed {
+        inspection: Some(Err(Problem::new(Reason::Checking, "words"))),
+        ..observed(restarted, None)
+    });
+    assert_eq!((decision.action, decision.status), (Action::Nothing, None));
+}
