@@ -10,6 +10,7 @@
 )]
 
 mod adopted_folder;
+mod claims;
 mod commits;
 mod documents;
 mod plan;
