@@ -1,4 +1,4 @@
-# Accepted by the API server; this kind has no controller yet.
+# Acts once a GitTarget names it in spec.applierClaimRef.
 apiVersion: configbutler.ai/v1alpha3
 kind: ArgoCDClaim
 metadata:
