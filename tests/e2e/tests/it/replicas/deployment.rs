@@ -92,7 +92,8 @@ impl Deployment {
         let users = USERS.map(|name| Api::start(&stage.editor(name).unwrap()).unwrap());
         for name in objects {
             let metadata = json!({"name": name, "namespace": TEAM});
-            let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+            // An object that is created empty never gets managedFields, and attribution would wait for the whole grace.
+            let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"a": "b"}});
             wait::until_ok("the role to apply", wait::GENEROUS, || {
                 users[1].create(&object)
             })

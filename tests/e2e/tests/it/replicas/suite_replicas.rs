@@ -17,6 +17,8 @@ use super::deployment::{API_SERVICE, Change, Deployment, Journal, Pod, USERS};
 const PREVIOUS: &str = "PREVIOUS_OPERATOR";
 /// The author of a state that was found by a snapshot.
 const OPERATOR: &str = "GitOps Reverser";
+/// The author of a change whose audit event had not arrived when its leader stopped.
+const UNRESOLVED: &str = "unknown (attribution unresolved)";
 /// The first object gets the edits that wait at each failover, the others the steady ones.
 const OBJECTS: [&str; 4] = ["held", "one", "two", "three"];
 const EDIT_INTERVAL: Duration = Duration::from_millis(250);
@@ -77,14 +79,18 @@ impl Editors {
                 "{change:?} landed on edit {before:?}"
             );
             assert!(
-                has_author(change) || change.author == OPERATOR,
+                has_author(change) || [OPERATOR, UNRESOLVED].contains(&change.author.as_str()),
                 "{change:?}"
             );
         }
         let authored = history.iter().filter(|change| has_author(change)).count();
+        let unresolved = history
+            .iter()
+            .filter(|change| change.author == UNRESOLVED)
+            .count();
         let made = self.next.load(Ordering::SeqCst);
         eprintln!(
-            "{made} edits; {} on the branch, {authored} with their author",
+            "{made} edits; {} on the branch, {authored} with their author, {unresolved} unresolved",
             history.len()
         );
         history
