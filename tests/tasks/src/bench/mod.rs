@@ -1,11 +1,13 @@
 //! `cargo xtask bench`: measures what planning, publishing, or the whole operator costs, in an optimised build.
 //!
 //! Planning and publishing alone are measured by the program `bench`. `operator` and `load` measure the running
-//! product: one edit after the other, and many at once. `folder` is what it mirrors.
+//! product: one edit after the other, and many at once. `folder` is what it mirrors. `scale` measures a large
+//! installation.
 
 mod folder;
 mod load;
 mod operator;
+mod scale;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,7 +16,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use clap::Args;
+use clap::{Args, value_parser};
 use e2e::stage::Stage;
 use testkit::Repository;
 
@@ -39,6 +41,15 @@ pub(crate) struct Arguments {
     /// Measure the whole running operator under load instead: a first mirror, and many edits at once.
     #[arg(long)]
     load: bool,
+    /// Measure the operator in a large installation instead: 5,000 and 50,000 objects, or as many as `--documents` says.
+    #[arg(long, conflicts_with_all = ["git", "operator", "load"])]
+    scale: bool,
+    /// The rate of edits in the large installation.
+    #[arg(long, requires = "scale", default_value_t = 100, value_parser = value_parser!(u32).range(1..))]
+    edits_per_second: u32,
+    /// How long those edits go on.
+    #[arg(long, requires = "scale", default_value_t = 60, value_parser = value_parser!(u32).range(1..))]
+    seconds: u32,
     /// Measure it with this many documents only.
     #[arg(long)]
     documents: Vec<usize>,
@@ -54,6 +65,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     let (documents, program) = (&arguments.documents, arguments.program.as_deref());
     if arguments.operator {
         operator::run(documents, &arguments.layout, program)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    if arguments.scale {
+        let edits = scale::Edits {
+            per_second: arguments.edits_per_second,
+            seconds: arguments.seconds,
+        };
+        scale::run(documents, edits, program)?;
         return Ok(ExitCode::SUCCESS);
     }
     if arguments.load {
