@@ -5,7 +5,7 @@ nameOverride: ""
 # -- Overrides the full name prefix of objects.
 fullnameOverride: ""
 
-# -- Number of Pods. More than one is not built yet and is refused.
+# -- Number of Pods. One leads; the others serve discovery and take over when it goes.
 replicaCount: 1
 
 image:
@@ -23,9 +23,35 @@ leaderElection:
   # -- How long a successor waits for a Pod that vanished without releasing the Lease.
   leaseDuration: 15s
 
-# -- Recreate, because only one Pod works at a time and a data volume has one writer.
 deploymentStrategy:
-  type: Recreate
+  # -- Recreate or RollingUpdate. Empty is Recreate for one replica and RollingUpdate for more.
+  type: ""
+  # -- maxSurge and maxUnavailable. Empty starts a new Pod before it stops an old one, where ports and volume allow that.
+  rollingUpdate: {}
+
+crds:
+  # -- Update the CRDs in a Job before each upgrade. Needs rbac.create.
+  upgrade: true
+  # -- Labels of that Job's Pod, for example to keep a sidecar out or to match a network policy.
+  podLabels: {}
+
+# -- Use the node's network, for a control plane that cannot reach Pod addresses. Needs another servers.api port.
+hostNetwork: false
+
+# -- Leave user and group IDs to OpenShift: true, false, or auto to detect it.
+openShift: auto
+
+networkPolicy:
+  # -- Allow ingress only to the operator's ports.
+  enabled: false
+  # -- Peers, as in a NetworkPolicy, that may reach the extension API and the audit webhook. Empty is everybody.
+  apiServerFrom: []
+  # -- The same for metrics.
+  metricsFrom: []
+  # -- The same for the push receiver.
+  receiverFrom: []
+  # -- Egress rules, which must allow API servers, Git hosts and Redis; DNS and other replicas are added. Empty is no limit.
+  egress: []
 
 # -- Longer than git.cycleTimeout: a stopping Pod publishes what it has accepted.
 terminationGracePeriodSeconds: 330
@@ -39,7 +65,9 @@ volumes: []
 volumeMounts: []
 nodeSelector: {}
 tolerations: []
+# -- Empty prefers different nodes for the replicas.
 affinity: {}
+topologySpreadConstraints: []
 priorityClassName: ""
 
 resources:
@@ -74,6 +102,8 @@ serviceAccount:
 
 rbac:
   create: true
+  # -- Create the ClusterRole FULLNAME-tenant, to be bound in the namespaces of teams.
+  tenantRole: true
   # -- Which types the operator may read in its own cluster: any, or only the selected ones.
   watchTypes:
     mode: any
@@ -112,6 +142,10 @@ git:
   # -- Longest time for one push cycle.
   cycleTimeout: 5m
 
+journal:
+  # -- Where accepted changes wait for their push: file (the data volume) or redis (queue.redis), which a new leader can read.
+  store: file
+
 persistence:
   # -- Keep the stores and the journals of accepted changes in a PersistentVolumeClaim, so they outlive the Pod.
   enabled: false
@@ -129,8 +163,15 @@ apiservice:
   unavailableTimeout: 1m
 
 tls:
-  # -- Who issues the serving certificate of the extension API: self. A Secret is not built yet.
+  # -- Who issues the serving certificate of the extension API: self (the operator), secret (you) or cert-manager.
   mode: self
+  # -- The Secret that holds it; required for mode secret.
+  secretName: ""
+  # -- The issuer for mode cert-manager. Without a name, the chart creates a CA.
+  issuerRef:
+    name: ""
+    kind: Issuer
+    group: cert-manager.io
 
 service:
   type: ClusterIP
@@ -143,7 +184,7 @@ service:
     metrics: 8080
 
 servers:
-  # -- HTTP/2 on TLS listeners other than the extension API. No such listener is built yet.
+  # -- HTTP/2 on the TLS listeners for metrics and audit events.
   enableHTTP2: false
   api:
     bindAddress: ":10250"
@@ -159,8 +200,12 @@ servers:
     # -- Must be the port of bindAddress.
     port: 8080
     tls:
-      # -- HTTPS with token checks. Not built yet and refused.
+      # -- Serve HTTPS, and only to tokens that may get the non-resource URL /metrics.
       enabled: false
+      # -- Secret with tls.crt, tls.key and ca.crt for FULLNAME-metrics.NAMESPACE.svc; empty is a self-signed certificate.
+      secretName: ""
+      # -- RBAC subjects that may read metrics, such as the ServiceAccount of Prometheus.
+      readers: []
   # -- The audit webhook endpoint; served only with attribution.enabled.
   audit:
     bindAddress: 0.0.0.0:9444
@@ -203,7 +248,7 @@ attribution:
 
 queue:
   redis:
-    # -- host:port of Redis or Valkey, for attribution.transport=redis.
+    # -- host:port of Redis or Valkey, for attribution.transport=redis and journal.store=redis.
     addr: ""
     auth:
       username: ""
@@ -250,12 +295,32 @@ monitoring:
     interval: 30s
     scrapeTimeout: 10s
     path: /metrics
+    # -- Replaces the tlsConfig that follows from servers.metrics.tls.
+    tlsConfig: {}
+  prometheusRule:
+    enabled: false
+    # -- Defaults to the release namespace.
+    namespace: ""
+    labels: {}
+    # -- Label matchers for the operator's series; empty matches those of the ServiceMonitor.
+    selector: ""
+    # -- Labels to add to every alert.
+    alertLabels: {}
+    # -- Names of alerts to leave out.
+    disabled: []
+  dashboard:
+    # -- Create a ConfigMap with the Grafana dashboard.
+    enabled: false
+    # -- Defaults to the release namespace.
+    namespace: ""
+    labels:
+      grafana_dashboard: "1"
 
 logging:
   level: info
   development: false
   encoder: json
-  # -- Accepted for compatibility; lines carry no stack traces.
+  # -- Lines at this level or above name their source file and line.
   stacktraceLevel: error
   timeEncoding: rfc3339nano
 

@@ -9,6 +9,9 @@
 - --insecure-kubeconfig-exec={{ $manager.insecureKubeconfigExec }}
 - --insecure-kubeconfig-tls={{ $manager.insecureKubeconfigTLS }}
 - --data-dir=/var/lib/gitops-reverser
+{{- if ne .Values.journal.store "file" }}
+- --journal={{ .Values.journal.store }}
+{{- end }}
 - --branch-buffer-max-size={{ $manager.branchBufferMaxSize }}
 - --git-refresh-interval={{ .Values.git.refreshInterval }}
 - --git-push-interval={{ .Values.git.pushInterval }}
@@ -21,7 +24,10 @@
 - --record-steps={{ . }}
 {{- end }}
 - --api-bind-address={{ .Values.servers.api.bindAddress }}
-- --api-tls-mode={{ .Values.tls.mode }}
+- --api-tls-mode={{ ternary "self" "secret" (eq .Values.tls.mode "self") }}
+{{- if or .Values.tls.secretName (ne .Values.tls.mode "self") }}
+- --api-tls-secret={{ include "gitops-reverser.apiSecret" . }}
+{{- end }}
 - --api-service={{ include "gitops-reverser.apiService" . }}
 - --api-registration={{ .Values.apiservice.registration }}
 - --api-unavailable-timeout={{ .Values.apiservice.unavailableTimeout }}
@@ -31,6 +37,9 @@
 - --health-probe-bind-address={{ .Values.servers.healthProbe.bindAddress }}
 - --metrics-bind-address={{ .Values.servers.metrics.bindAddress }}
 - --metrics-insecure={{ not .Values.servers.metrics.tls.enabled }}
+{{- if .Values.servers.metrics.tls.secretName }}
+- --metrics-cert-path=/etc/gitops-reverser/metrics
+{{- end }}
 - --enable-http2={{ .Values.servers.enableHTTP2 }}
 - --replica-count={{ .Values.replicaCount }}
 - --leader-elect={{ .Values.leaderElection.enabled }}

@@ -70,3 +70,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- printf "%s/%s" .Release.Namespace (include "gitops-reverser.fullname" .) }}
 {{- if ne $port 443 }}:{{ $port }}{{ end }}
 {{- end }}
+
+{{/* The Secret with the serving certificate of the extension API. */}}
+{{- define "gitops-reverser.apiSecret" -}}
+{{- $suffix := ternary "api-cert" "api-tls" (eq .Values.tls.mode "cert-manager") }}
+{{- default (printf "%s-%s" (include "gitops-reverser.fullname" .) $suffix) .Values.tls.secretName }}
+{{- end }}

@@ -1,19 +1,7 @@
-{{/* Refuses what the schema cannot see: features that are not built, and values that contradict each other. */}}
+{{/* Refuses what the schema cannot see: values that contradict each other. */}}
 {{- define "gitops-reverser.validate" -}}
-{{- $notBuilt := dict
-  "servers.metrics.tls.enabled" .Values.servers.metrics.tls.enabled
-}}
-{{- range $value, $enabled := $notBuilt }}
-{{- if $enabled }}
-{{- fail (printf "%s=true asks for a feature that is not built yet; leave it false" $value) }}
-{{- end }}
-{{- end }}
-{{- if ne .Values.tls.mode "self" }}
-{{- fail "tls.mode=secret asks for a feature that is not built yet; leave it self" }}
-{{- end }}
-{{- if gt (int .Values.replicaCount) 1 }}
-{{- fail "replicaCount above 1 asks for a feature that is not built yet: replicas would not share the work; leave it 1" }}
-{{- end }}
+{{- include "gitops-reverser.validateReplicas" . }}
+{{- include "gitops-reverser.validateListeners" . }}
 {{- if and (not .Values.serviceAccount.create) (not .Values.serviceAccount.name) }}
 {{- fail "serviceAccount.create=false needs serviceAccount.name" }}
 {{- end }}
@@ -26,21 +14,68 @@
 {{- if and (eq .Values.service.type "ExternalName") (not .Values.service.externalName) }}
 {{- fail "service.type=ExternalName needs service.externalName" }}
 {{- end }}
-{{- with .Values.servers.receiver }}
-{{- if and .enabled (not (hasSuffix (printf ":%d" (int .port)) .bindAddress)) }}
-{{- fail "servers.receiver.port must be the port of servers.receiver.bindAddress" }}
-{{- end }}
-{{- end }}
 {{- if and .Values.attribution.enabled (eq .Values.attribution.transport "redis") (not .Values.queue.redis.addr) }}
 {{- fail "attribution.enabled=true needs queue.redis.addr, or attribution.transport=memory" }}
 {{- end }}
-{{- with .Values.servers.audit }}
-{{- if and (include "gitops-reverser.servesAudit" $) (not (hasSuffix (printf ":%d" (int .port)) .bindAddress)) }}
-{{- fail "servers.audit.port must be the port of servers.audit.bindAddress" }}
-{{- end }}
-{{- end }}
 {{- if .Values.quickstart.enabled }}
 {{- include "gitops-reverser.validateQuickstart" . }}
+{{- end }}
+{{- end }}
+
+{{- define "gitops-reverser.validateReplicas" -}}
+{{- $elects := .Values.leaderElection.enabled }}
+{{- if gt (int .Values.replicaCount) 1 }}
+{{- if not $elects }}
+{{- fail "replicaCount above 1 needs leaderElection.enabled=true" }}
+{{- end }}
+{{- if and .Values.attribution.enabled (eq .Values.attribution.transport "memory") }}
+{{- fail "replicaCount above 1 needs attribution.transport=redis, because any replica may receive an audit event" }}
+{{- end }}
+{{- if and .Values.persistence.enabled (not (has "ReadWriteMany" .Values.persistence.accessModes)) }}
+{{- fail "replicaCount above 1 with persistence.enabled=true needs ReadWriteMany in persistence.accessModes; or use journal.store=redis instead of a volume" }}
+{{- end }}
+{{- end }}
+{{- if and (eq .Values.deploymentStrategy.type "RollingUpdate") (not $elects) }}
+{{- fail "deploymentStrategy.type=RollingUpdate needs leaderElection.enabled=true, or two Pods would write at once" }}
+{{- end }}
+{{- if and (eq .Values.journal.store "redis") (not (and .Values.queue.redis.addr $elects)) }}
+{{- fail "journal.store=redis needs queue.redis.addr and leaderElection.enabled=true" }}
+{{- end }}
+{{- end }}
+
+{{- define "gitops-reverser.validateListeners" -}}
+{{- $servers := .Values.servers }}
+{{- $open := dict "api" $servers.api "healthProbe" $servers.healthProbe "metrics" $servers.metrics }}
+{{- if $servers.receiver.enabled }}
+{{- $_ := set $open "receiver" $servers.receiver }}
+{{- end }}
+{{- if .Values.attribution.enabled }}
+{{- $_ := set $open "audit" $servers.audit }}
+{{- end }}
+{{- range $name, $server := $open }}
+{{- if and (include "gitops-reverser.listens" .bindAddress) (not (hasSuffix ":0" .bindAddress)) }}
+{{- if not (hasSuffix (printf ":%d" (int .port)) .bindAddress) }}
+{{- fail (printf "servers.%s.port must be the port of servers.%s.bindAddress" $name $name) }}
+{{- end }}
+{{- if and $.Values.hostNetwork (eq (int .port) 10250) }}
+{{- fail (printf "with hostNetwork=true, port 10250 is the kubelet's; set servers.%s.bindAddress=:10270 and servers.%s.port=10270, or another port that is free on the nodes" $name $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and .Values.hostNetwork .Values.networkPolicy.enabled }}
+{{- fail "networkPolicy.enabled=true needs hostNetwork=false, because network policies do not apply to the node's network" }}
+{{- end }}
+{{- if and (eq .Values.tls.mode "secret") (not .Values.tls.secretName) }}
+{{- fail "tls.mode=secret needs tls.secretName" }}
+{{- end }}
+{{- if and .Values.tls.issuerRef.name (ne .Values.tls.mode "cert-manager") }}
+{{- fail "tls.issuerRef needs tls.mode=cert-manager" }}
+{{- end }}
+{{- if and (not $servers.metrics.tls.enabled) (or $servers.metrics.tls.secretName $servers.metrics.tls.readers .Values.monitoring.serviceMonitor.tlsConfig) }}
+{{- fail "servers.metrics.tls.secretName, servers.metrics.tls.readers and monitoring.serviceMonitor.tlsConfig need servers.metrics.tls.enabled=true" }}
+{{- end }}
+{{- if and .Values.monitoring.serviceMonitor.enabled (not (include "gitops-reverser.listens" $servers.metrics.bindAddress)) }}
+{{- fail "monitoring.serviceMonitor.enabled=true needs servers.metrics.bindAddress" }}
 {{- end }}
 {{- end }}
 

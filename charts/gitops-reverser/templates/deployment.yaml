@@ -1,5 +1,6 @@
 {{- include "gitops-reverser.validate" . }}
 {{- $redis := .Values.queue.redis }}
+{{- $metricsSecret := .Values.servers.metrics.tls.secretName }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -10,7 +11,7 @@ metadata:
 spec:
   replicas: {{ .Values.replicaCount }}
   strategy:
-    {{- toYaml .Values.deploymentStrategy | nindent 4 }}
+    {{- include "gitops-reverser.strategy" . | nindent 4 }}
   selector:
     matchLabels:
       {{- include "gitops-reverser.selectorLabels" . | nindent 6 }}
@@ -28,19 +29,14 @@ spec:
     spec:
       serviceAccountName: {{ include "gitops-reverser.serviceAccountName" . }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
+      {{- if .Values.hostNetwork }}
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
       {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
-      {{- end }}
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- include "gitops-reverser.podSettings" . | trim | nindent 6 }}
       containers:
         - name: operator
-          image: {{ printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "gitops-reverser.containerSettings" . | trim | nindent 10 }}
           args:
             {{- range splitList "\n" (include "gitops-reverser.flags" .) }}
             - {{ trimPrefix "- " . | quote }}
@@ -54,6 +50,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
             {{- with $redis.auth.existingSecret }}
             - name: REDIS_PASSWORD
               valueFrom:
@@ -104,10 +104,6 @@ spec:
             initialDelaySeconds: 5
             periodSeconds: 10
           {{- end }}
-          resources:
-            {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
             - name: data
               mountPath: /var/lib/gitops-reverser
@@ -116,6 +112,11 @@ spec:
             {{- if include "gitops-reverser.servesAudit" . }}
             - name: audit-tls
               mountPath: /etc/gitops-reverser/audit
+              readOnly: true
+            {{- end }}
+            {{- if $metricsSecret }}
+            - name: metrics-tls
+              mountPath: /etc/gitops-reverser/metrics
               readOnly: true
             {{- end }}
             {{- with .Values.volumeMounts }}
@@ -136,18 +137,29 @@ spec:
           secret:
             secretName: {{ include "gitops-reverser.fullname" . }}-audit-tls
         {{- end }}
+        {{- with $metricsSecret }}
+        - name: metrics-tls
+          secret:
+            secretName: {{ . }}
+        {{- end }}
         {{- with .Values.volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.affinity }}
+      {{- if .Values.affinity }}
       affinity:
+        {{- toYaml .Values.affinity | nindent 8 }}
+      {{- else if gt (int .Values.replicaCount) 1 }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    {{- include "gitops-reverser.selectorLabels" . | nindent 20 }}
+      {{- end }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
         {{- toYaml . | nindent 8 }}
       {{- end }}

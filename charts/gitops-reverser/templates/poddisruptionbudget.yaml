@@ -8,6 +8,7 @@ metadata:
     {{- include "gitops-reverser.labels" . | nindent 4 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       {{- include "gitops-reverser.selectorLabels" . | nindent 6 }}

@@ -22,5 +22,21 @@ spec:
       path: {{ .path }}
       interval: {{ .interval }}
       scrapeTimeout: {{ .scrapeTimeout }}
+      {{- $tls := $.Values.servers.metrics.tls }}
+      {{- if $tls.enabled }}
+      scheme: https
+      bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
+      tlsConfig:
+        {{- if .tlsConfig }}
+        {{- toYaml .tlsConfig | nindent 8 }}
+        {{- else if $tls.secretName }}
+        serverName: {{ include "gitops-reverser.fullname" $ }}-metrics.{{ $.Release.Namespace }}.svc
+        ca:
+          secret: {name: {{ $tls.secretName }}, key: ca.crt}
+        {{- else }}
+        # Without servers.metrics.tls.secretName, each Pod makes a self-signed certificate.
+        insecureSkipVerify: true
+        {{- end }}
+      {{- end }}
 {{- end }}
 {{- end }}

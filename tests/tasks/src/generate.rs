@@ -1,8 +1,10 @@
 //! `cargo xtask generate`: writes the files that follow from the code, or checks that they do.
 
+mod bundle;
 mod defaults;
 mod kinds;
 mod merge_keys;
+mod views;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,7 +18,7 @@ use testkit::ControlPlane;
 use crate::repository;
 
 /// Folders in which there is nothing but generated files, so that none is forgotten there.
-const ONLY_GENERATED: [&str; 2] = ["crds/yaml", "charts/gitops-reverser/crds"];
+const ONLY_GENERATED: [&str; 3] = ["crds/yaml", "charts/gitops-reverser/crds", "deploy"];
 /// Where the chart keeps its CRDs.
 const CHART_CRDS: &str = "charts/gitops-reverser/crds/";
 /// The CRD that source clusters install by itself; the chart has the same one under its plural.
@@ -28,6 +30,9 @@ pub(crate) struct Arguments {
     /// Write nothing, name each file that differs, and fail when there is one.
     #[arg(long)]
     check: bool,
+    /// Leave out the files that are recorded from an API server, which is most of the time.
+    #[arg(long, conflicts_with = "check")]
+    skip_recorded: bool,
 }
 
 /// A file that follows from the code.
@@ -47,7 +52,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     }
     let root = repository::root();
     let mut files = generated()?;
-    files.extend(recorded()?);
+    if !arguments.skip_recorded {
+        files.extend(recorded()?);
+    }
     for file in &files {
         if write_if_different(&root.join(&file.path), &file.content)? {
             println!("wrote {}", file.path);
@@ -109,6 +116,7 @@ fn generated() -> Result<Vec<Generated>> {
         .filter(charted)
         .map(Generated::for_chart)
         .collect();
+    files.extend(bundle::files(&chart)?);
     files.extend(chart);
     files.extend(documents()?);
     Ok(files)
@@ -133,6 +141,7 @@ fn documents() -> Result<Vec<Generated>> {
     Ok(vec![
         page("docs/flags.md", operator::docs::flags()),
         page("docs/metrics.md", operator::docs::metrics()?),
+        page(views::PATH, views::page()?),
     ])
 }
 

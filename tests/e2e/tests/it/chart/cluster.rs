@@ -132,7 +132,8 @@ fn the_api_server_accepts_every_object_and_creates_none_in_a_dry_run() {
     let cluster = Cluster::start();
     let kubectl = cluster.admin();
     // A dry run does not install kinds, so it can look at their objects only where they exist.
-    let kinds = folder().join("crds");
+    let bundle = folder().join("../../deploy");
+    let kinds = bundle.join("crds.yaml");
     kubectl
         .run(&[
             "apply".as_ref(),
@@ -170,13 +171,26 @@ fn the_api_server_accepts_every_object_and_creates_none_in_a_dry_run() {
             },
             "rbac": {"watchTypes": {"mode": "selected", "selected": selected}},
         }),
+        json!({
+            "replicaCount": 2,
+            "applierAccess": {"flux": true, "argocd": true},
+            "networkPolicy": {"enabled": true, "egress": [{"ports": [{"port": 443}]}]},
+            "servers": {"metrics": {"tls": {
+                "enabled": true,
+                "secretName": "scrape",
+                "readers": [{"kind": "ServiceAccount", "name": "prometheus", "namespace": "monitoring"}],
+            }}},
+            "monitoring": {"dashboard": {"enabled": true}},
+        }),
     ];
+    let dry = ["apply", "--dry-run=server", "--validate=strict", "-f", "-"];
+    let plain = std::fs::read_to_string(bundle.join("operator.yaml")).unwrap();
+    kubectl.run_with_input(&dry, &plain).unwrap();
     for values in cases {
         let printed = cluster.install(&values, &["--dry-run=server"]);
         assert!(printed.contains("kind: Deployment"), "{printed}");
         let chart = render(&cluster.helm, &cluster.release, &values).unwrap();
         let list = json!({"apiVersion": "v1", "kind": "List", "items": chart.manifests});
-        let dry = ["apply", "--dry-run=server", "--validate=strict", "-f", "-"];
         kubectl.run_with_input(&dry, &list.to_string()).unwrap();
     }
     assert_eq!(everything(&kubectl).unwrap(), before);
@@ -263,6 +277,7 @@ fn the_operator_may_do_what_it_must_and_no_more() {
         "get clusterroles.rbac.authorization.k8s.io/cluster-admin",
         "patch clusterroles.rbac.authorization.k8s.io/gitops-reverser",
         "create pods -n gitops-reverser",
+        "patch customresourcedefinitions.apiextensions.k8s.io/gittargets.configbutler.ai",
         "impersonate users",
     ] {
         assert!(!may(question), "{question} is allowed");

@@ -8,7 +8,7 @@ use operator::environment::Environment;
 use operator::flags::{self, Parsed};
 use serde_json::{Value, json};
 
-/// A value other than the default, and the argument that it must become.
+/// A value, other than the default where the rest allows that, and the argument that it must become.
 const REACHES: &[(&str, &str, &str)] = &[
     (
         "controllerManager.inClusterKubeProviders",
@@ -143,8 +143,8 @@ const REACHES: &[(&str, &str, &str)] = &[
     ),
     (
         "attribution.transport",
-        r#""memory""#,
-        "--author-attribution-transport=memory",
+        r#""redis""#,
+        "--author-attribution-transport=redis",
     ),
     (
         "attribution.ttl",
@@ -216,22 +216,51 @@ const REACHES: &[(&str, &str, &str)] = &[
         r#""gitops-reverser""#,
         "--api-owner=gitops-reverser",
     ),
-    ("leaderElection.enabled", "false", "--leader-elect=false"),
+    ("leaderElection.enabled", "true", "--leader-elect=true"),
     (
         "leaderElection.leaseDuration",
         r#""30s""#,
         "--leader-elect-lease-duration=30s",
     ),
-    ("replicaCount", "1", "--replica-count=1"),
-    ("tls.mode", r#""self""#, "--api-tls-mode=self"),
+    ("replicaCount", "2", "--replica-count=2"),
+    ("journal.store", r#""redis""#, "--journal=redis"),
+    ("tls.mode", r#""secret""#, "--api-tls-mode=secret"),
+    ("tls.secretName", r#""mine""#, "--api-tls-secret=mine"),
+    (
+        "servers.api.port",
+        "10251",
+        "--api-bind-address=127.0.0.1:10251",
+    ),
+    (
+        "servers.healthProbe.port",
+        "9081",
+        "--health-probe-bind-address=:9081",
+    ),
+    (
+        "servers.metrics.port",
+        "9080",
+        "--metrics-bind-address=:9080",
+    ),
+    (
+        "servers.metrics.tls.enabled",
+        "true",
+        "--metrics-insecure=false",
+    ),
+    (
+        "servers.metrics.tls.secretName",
+        r#""scrape""#,
+        "--metrics-cert-path=/etc/gitops-reverser/metrics",
+    ),
 ];
 
-/// Values that shape objects and not the operator, or that ask for what is not built.
+/// Values that shape objects and not the operator.
 const NO_FLAGS: &[&str] = &[
     "affinity",
     "applierAccess",
+    "crds",
     "deploymentStrategy",
     "env",
+    "hostNetwork",
     "image",
     "imagePullSecrets",
     "kubeProvider.allowedApplierClaims",
@@ -240,7 +269,9 @@ const NO_FLAGS: &[&str] = &[
     "kubeProvider.secretRef",
     "monitoring",
     "nameOverride",
+    "networkPolicy",
     "nodeSelector",
+    "openShift",
     "persistence",
     "podAnnotations",
     "podDisruptionBudget",
@@ -253,25 +284,29 @@ const NO_FLAGS: &[&str] = &[
     "rbac",
     "resources",
     "securityContext",
-    "servers.api.port",
     "servers.audit.service",
     "servers.audit.tls",
-    "servers.healthProbe.port",
-    "servers.metrics.port",
-    "servers.metrics.tls",
+    "servers.metrics.tls.readers",
     "servers.receiver",
     "service",
     "serviceAccount",
     "terminationGracePeriodSeconds",
+    "tls.issuerRef",
     "tolerations",
+    "topologySpreadConstraints",
     "volumeMounts",
     "volumes",
 ];
 
-/// Values that hold a piece of a Pod as Kubernetes defines it.
-const IN_KUBERNETES_FORM: [&str; 3] = ["podSecurityContext", "resources", "securityContext"];
+/// Values that hold a piece of an object as Kubernetes defines it.
+const IN_KUBERNETES_FORM: [&str; 4] = [
+    "monitoring.dashboard.labels",
+    "podSecurityContext",
+    "resources",
+    "securityContext",
+];
 
-/// Flags that the chart does not pass, because their defaults fit or their feature is not built.
+/// Flags that the chart does not pass, because their defaults fit.
 const NOT_FROM_THE_CHART: &[&str] = &[
     "kubeconfig",
     "audit-cert-key",
@@ -279,7 +314,6 @@ const NOT_FROM_THE_CHART: &[&str] = &[
     "audit-insecure",
     "metrics-cert-key",
     "metrics-cert-name",
-    "metrics-cert-path",
 ];
 
 fn rendered(values: &Value) -> RenderedChart {
@@ -305,7 +339,7 @@ fn every_value() -> Value {
 }
 
 /// The paths of everything that can be set. A list and an empty map count as one value.
-fn paths(value: &Value, prefix: &str, found: &mut Vec<String>) {
+pub(super) fn paths(value: &Value, prefix: &str, found: &mut Vec<String>) {
     match value.as_object().filter(|map| !map.is_empty()) {
         Some(map) => {
             for (key, value) in map {
@@ -319,6 +353,12 @@ fn paths(value: &Value, prefix: &str, found: &mut Vec<String>) {
         }
         None => found.push(prefix.to_owned()),
     }
+}
+
+#[test]
+fn the_operator_accepts_the_default_values() {
+    let parsed = parsed(&rendered(&json!({})));
+    assert!(matches!(parsed, Parsed::Act(..)), "{parsed:#?}");
 }
 
 #[test]
@@ -353,13 +393,8 @@ fn no_value_is_forgotten_by_the_table_or_by_the_documentation() {
             known,
             "{path} neither reaches a flag nor is known to need none"
         );
-        // Three groups have the form of Kubernetes' own objects and are documented as a whole.
-        let part = path.split('.').next().unwrap_or_default();
-        let shown = if IN_KUBERNETES_FORM.contains(&part) {
-            part
-        } else {
-            path.as_str()
-        };
+        let group = IN_KUBERNETES_FORM.into_iter().find(|group| lies_in(group));
+        let shown = group.unwrap_or(&path);
         assert!(
             documentation.contains(&format!("| `{shown}` |")),
             "{path} is not documented"

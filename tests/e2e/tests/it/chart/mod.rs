@@ -9,4 +9,8 @@
 mod cluster;
 mod flags;
 mod lifetime;
+mod monitoring;
+mod nothing_ignored;
+mod production;
+mod suite_upgrade;
 mod values;

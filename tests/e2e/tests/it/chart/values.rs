@@ -24,23 +24,6 @@ fn the_chart_is_clean() {
 }
 
 #[test]
-fn a_feature_that_is_not_built_is_refused_by_name() {
-    let cases = [
-        (
-            json!({"servers": {"metrics": {"tls": {"enabled": true}}}}),
-            "servers.metrics.tls.enabled=true",
-        ),
-        (json!({"tls": {"mode": "secret"}}), "tls.mode=secret"),
-        (json!({"replicaCount": 2}), "replicaCount above 1"),
-    ];
-    for (values, words) in cases {
-        let refusal = refusal(&values);
-        let expected = format!("{words} asks for a feature that is not built yet");
-        assert!(refusal.contains(&expected), "{refusal}");
-    }
-}
-
-#[test]
 fn values_that_contradict_each_other_are_refused() {
     let cases = [
         (
@@ -62,6 +45,32 @@ fn values_that_contradict_each_other_are_refused() {
         (
             json!({"quickstart": {"enabled": true}, "kubeProvider": {"create": false}}),
             "needs kubeProvider.create=true",
+        ),
+        (
+            json!({"replicaCount": 2, "leaderElection": {"enabled": false}}),
+            "needs leaderElection.enabled=true",
+        ),
+        (
+            json!({"replicaCount": 2, "attribution": {"enabled": true, "transport": "memory"}}),
+            "needs attribution.transport=redis",
+        ),
+        (
+            json!({"replicaCount": 2, "persistence": {"enabled": true}}),
+            "needs ReadWriteMany",
+        ),
+        (
+            json!({"journal": {"store": "redis"}}),
+            "needs queue.redis.addr",
+        ),
+        (json!({"hostNetwork": true}), "port 10250 is the kubelet's"),
+        (json!({"tls": {"mode": "secret"}}), "needs tls.secretName"),
+        (
+            json!({"servers": {"api": {"bindAddress": ":10270"}}}),
+            "servers.api.port must be the port of",
+        ),
+        (
+            json!({"monitoring": {"prometheusRule": {"enabled": true, "disabled": ["Typo"]}}}),
+            "names Typo, which is not one of",
         ),
     ];
     for (values, words) in cases {

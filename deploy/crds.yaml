@@ -1,0 +1,3084 @@
+# Generated from the chart by `cargo xtask generate`; do not edit.
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: gitproviders.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: GitProvider
+    plural: gitproviders
+    singular: gitprovider
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.url
+      name: URL
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.lastVerifiedAt
+      name: Verified
+      priority: 1
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: GitProvider defines a Git repository, its credential, and who may claim its branches.
+        properties:
+          spec:
+            description: Desired state of a GitProvider.
+            properties:
+              allowedGitBranches:
+                description: Grants that allow GitBranches to claim branches with this credential. If omitted or empty, nobody is allowed, not even this namespace.
+                items:
+                  description: Lets GitBranches claim branches through a GitProvider.
+                  properties:
+                    branchPatterns:
+                      description: Branches that they may claim. A pattern matches the whole name, and * matches any characters, including slashes. {consumer.namespace} and {consumer.name} expand to those of the GitBranch and must be whole path segments.
+                      items:
+                        maxLength: 255
+                        type: string
+                        x-kubernetes-validations:
+                        - message: an empty pattern matches no branch
+                          rule: self != ''
+                        - messageExpression: '''branch pattern '' + self + '' references unknown variable '' + self.replace(''{consumer.namespace}'', '''').replace(''{consumer.name}'', '''').find(''\\{[^{}]*\\}?'') + ''; the variables are {consumer.namespace} and {consumer.name}'''
+                          rule: '!self.replace(''{consumer.namespace}'', '''').replace(''{consumer.name}'', '''').contains(''{'')'
+                        - message: a closing brace without a variable
+                          rule: '!self.matches(''(^|\\})[^{]*\\}'')'
+                        - message: 'a variable must be a whole path segment: at the start or after a slash, and at the end or before one'
+                          rule: '!self.matches(''[^/]\\{|\\}[^/]'')'
+                        - message: '{consumer.name} needs {consumer.namespace} in the same pattern: a name alone is not unique across namespaces'
+                          rule: '!self.contains(''{consumer.name}'') || self.contains(''{consumer.namespace}'')'
+                        - message: '* is the only wildcard: no ?, no character classes, no escapes'
+                          rule: '!self.matches(''[?\\[\\\\]'')'
+                      maxItems: 256
+                      minItems: 1
+                      type: array
+                    consumerNamespaces:
+                      description: Namespaces whose GitBranches are allowed.
+                      properties:
+                        from:
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
+                          enum:
+                          - Same
+                          - Names
+                          - Selector
+                          - All
+                          type: string
+                        names:
+                          description: 'Exact namespace names; only with from: Names.'
+                          items:
+                            maxLength: 63
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
+                              rule: self != '*'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                              rule: '!self.contains(''{'')'
+                            - message: 'not a namespace name: lower-case letters, digits and inner dashes'
+                              rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                        selector:
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
+                          properties:
+                            matchExpressions:
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
+                              items:
+                                properties:
+                                  key:
+                                    description: The label.
+                                    type: string
+                                  operator:
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: The values to compare with; only for In and NotIn.
+                                    items:
+                                      type: string
+                                    maxItems: 256
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 64
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels that must have these values.
+                              maxProperties: 64
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                          x-kubernetes-validations:
+                          - message: 'an empty selector would admit every namespace: write from: All for that'
+                            rule: (has(self.matchLabels) && size(self.matchLabels) > 0) || (has(self.matchExpressions) && size(self.matchExpressions) > 0)
+                      required:
+                      - from
+                      type: object
+                      x-kubernetes-validations:
+                      - fieldPath: .names
+                        message: 'from: Names needs names'
+                        rule: self.from != 'Names' || has(self.names)
+                      - fieldPath: .names
+                        message: 'names is only allowed with from: Names'
+                        rule: '!has(self.names) || self.from == ''Names'''
+                      - fieldPath: .selector
+                        message: 'from: Selector needs a selector'
+                        rule: self.from != 'Selector' || has(self.selector)
+                      - fieldPath: .selector
+                        message: 'selector is only allowed with from: Selector'
+                        rule: '!has(self.selector) || self.from == ''Selector'''
+                  required:
+                  - branchPatterns
+                  - consumerNamespaces
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+              commit:
+                description: Committer identity and commit signing.
+                properties:
+                  committer:
+                    description: The Git committer of every commit.
+                    properties:
+                      email:
+                        description: Email address of the committer. Defaults to noreply@configbutler.ai.
+                        maxLength: 256
+                        type: string
+                      name:
+                        description: Name of the committer. Defaults to GitOps Reverser.
+                        maxLength: 256
+                        type: string
+                    type: object
+                  message:
+                    description: 'Always refused: set spec.commit.message of the GitTarget instead.'
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  signing:
+                    description: Signs commits with an SSH key. If omitted, commits are not signed.
+                    properties:
+                      generateWhenMissing:
+                        default: false
+                        description: 'Creates the Secret with a new key when it does not exist. Default: false.'
+                        type: boolean
+                      secretRef:
+                        description: Secret in this namespace with the private key in signing.key and, if it is encrypted, its passphrase in passphrase.
+                        properties:
+                          group:
+                            default: ''
+                            description: 'API group of the referenced object; always the core group. Default: "".'
+                            enum:
+                            - ''
+                            type: string
+                          kind:
+                            default: Secret
+                            description: 'Kind of the referenced object. Default: "Secret".'
+                            enum:
+                            - Secret
+                            type: string
+                          name:
+                            description: Name of the Secret, in this object's own namespace.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - secretRef
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .message
+                  message: 'commit messages are configured per folder: use spec.commit.message of the GitTarget'
+                  rule: '!has(self.message)'
+              knownHostsRef:
+                description: ConfigMap or Secret in this namespace with SSH host keys. Host keys in the credential Secret take precedence.
+                properties:
+                  kind:
+                    default: ConfigMap
+                    description: 'Kind of the object that contains the host keys. Default: "ConfigMap".'
+                    enum:
+                    - ConfigMap
+                    - Secret
+                    type: string
+                  name:
+                    description: Name of the object, in this object's own namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              secretRef:
+                description: Secret in this namespace with a credential that can push to the repository. If omitted, access is anonymous.
+                properties:
+                  group:
+                    default: ''
+                    description: 'API group of the referenced object; always the core group. Default: "".'
+                    enum:
+                    - ''
+                    type: string
+                  kind:
+                    default: Secret
+                    description: 'Kind of the referenced object. Default: "Secret".'
+                    enum:
+                    - Secret
+                    type: string
+                  name:
+                    description: Name of the Secret, in this object's own namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              url:
+                description: URL of the repository, over SSH or HTTPS.
+                maxLength: 2048
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: 'url is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+            required:
+            - url
+            type: object
+          status:
+            description: Observed state of a GitProvider.
+            properties:
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              lastVerifiedAt:
+                description: Time of the last successful connection to the repository. A failed check does not change it.
+                format: date-time
+                type: string
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+              signingPublicKey:
+                description: Public signing key, to register with the Git host.
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: gitbranches.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: GitBranch
+    plural: gitbranches
+    singular: gitbranch
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.gitProviderRef.name
+      name: Provider
+      type: string
+    - jsonPath: .spec.gitProviderRef.namespace
+      name: ProviderNamespace
+      type: string
+    - jsonPath: .spec.branch
+      name: Branch
+      type: string
+    - jsonPath: .status.remote.commit
+      name: Commit
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      priority: 1
+      type: string
+    - jsonPath: .status.repository
+      name: Repository
+      priority: 1
+      type: string
+    - jsonPath: .status.gitTargetCount
+      name: Targets
+      priority: 1
+      type: integer
+    - jsonPath: .status.remote.lastVerifiedAt
+      name: Verified
+      priority: 1
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: GitBranch claims one branch of a GitProvider's repository for the GitTargets that write to it.
+        properties:
+          spec:
+            description: Desired state of a GitBranch.
+            properties:
+              allowedGitTargets:
+                default:
+                - consumerNamespaces:
+                    from: Same
+                description: 'Grants that allow GitTargets to write to this branch. By default, those in this namespace are allowed. An empty list allows nobody. Default: [{"consumerNamespaces":{"from":"Same"}}].'
+                items:
+                  description: Lets GitTargets write through a GitBranch.
+                  properties:
+                    consumerNamespaces:
+                      description: Namespaces whose GitTargets are allowed.
+                      properties:
+                        from:
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
+                          enum:
+                          - Same
+                          - Names
+                          - Selector
+                          - All
+                          type: string
+                        names:
+                          description: 'Exact namespace names; only with from: Names.'
+                          items:
+                            maxLength: 63
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
+                              rule: self != '*'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                              rule: '!self.contains(''{'')'
+                            - message: 'not a namespace name: lower-case letters, digits and inner dashes'
+                              rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                        selector:
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
+                          properties:
+                            matchExpressions:
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
+                              items:
+                                properties:
+                                  key:
+                                    description: The label.
+                                    type: string
+                                  operator:
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: The values to compare with; only for In and NotIn.
+                                    items:
+                                      type: string
+                                    maxItems: 256
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 64
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels that must have these values.
+                              maxProperties: 64
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                          x-kubernetes-validations:
+                          - message: 'an empty selector would admit every namespace: write from: All for that'
+                            rule: (has(self.matchLabels) && size(self.matchLabels) > 0) || (has(self.matchExpressions) && size(self.matchExpressions) > 0)
+                      required:
+                      - from
+                      type: object
+                      x-kubernetes-validations:
+                      - fieldPath: .names
+                        message: 'from: Names needs names'
+                        rule: self.from != 'Names' || has(self.names)
+                      - fieldPath: .names
+                        message: 'names is only allowed with from: Names'
+                        rule: '!has(self.names) || self.from == ''Names'''
+                      - fieldPath: .selector
+                        message: 'from: Selector needs a selector'
+                        rule: self.from != 'Selector' || has(self.selector)
+                      - fieldPath: .selector
+                        message: 'selector is only allowed with from: Selector'
+                        rule: '!has(self.selector) || self.from == ''Selector'''
+                  required:
+                  - consumerNamespaces
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+              branch:
+                description: The branch to write, without refs/heads/. Only one GitBranch can own a branch of a repository.
+                maxLength: 244
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: 'branch is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+                - message: not a name that Git accepts for a branch
+                  rule: self != '@' && self != 'HEAD' && !self.startsWith('-') && !self.endsWith('.') && !self.matches('[\\x00-\\x20\\x7f~^:?*\\[\\\\]|\\.\\.|@\\{|//|^/|/$|(^|/)\\.|\\.lock(/|$)')
+              gitProviderRef:
+                description: The GitProvider with the repository and credential. Its allowedGitBranches must allow this namespace and branch.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to this object's namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: 'gitProviderRef is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+              parentBranch:
+                description: The branch to start from if the branch does not exist yet. It is never written. Defaults to the remote's default branch.
+                maxLength: 244
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: not a name that Git accepts for a branch
+                  rule: self != '@' && self != 'HEAD' && !self.startsWith('-') && !self.endsWith('.') && !self.matches('[\\x00-\\x20\\x7f~^:?*\\[\\\\]|\\.\\.|@\\{|//|^/|/$|(^|/)\\.|\\.lock(/|$)')
+            required:
+            - branch
+            - gitProviderRef
+            type: object
+            x-kubernetes-validations:
+            - fieldPath: .parentBranch
+              message: 'parentBranch is immutable, adding or removing it included: delete this object and create a new one'
+              rule: has(self.parentBranch) == has(oldSelf.parentBranch) && (!has(self.parentBranch) || self.parentBranch == oldSelf.parentBranch)
+          status:
+            description: Observed state of a GitBranch.
+            properties:
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              gitTargetCount:
+                description: Number of GitTargets, in any namespace, that refer to this GitBranch.
+                format: int32
+                minimum: 0.0
+                type: integer
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              lastPushNoticeAt:
+                description: When a GitReceiver last received a push notification for this branch.
+                format: date-time
+                type: string
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+              remote:
+                description: The last verified state of the branch on the remote.
+                properties:
+                  commit:
+                    description: The tip of the branch. Empty if the branch does not exist on the remote.
+                    type: string
+                  lastVerifiedAt:
+                    description: When the tip was last verified.
+                    format: date-time
+                    type: string
+                  parent:
+                    description: The branch to start from. Set only while the branch does not exist on the remote.
+                    properties:
+                      branch:
+                        description: 'The parent branch: the configured one, or the remote''s default branch.'
+                        type: string
+                      commit:
+                        description: The commit that the first commit would build on; only when Found.
+                        type: string
+                      state:
+                        description: Found if the parent exists, Missing if it does not, or Unborn if the repository is empty.
+                        enum:
+                        - Found
+                        - Missing
+                        - Unborn
+                        type: string
+                    required:
+                    - state
+                    type: object
+                  verifiedBy:
+                    description: 'How the tip was verified: by a successful Push, or by reading the remote (Fetch).'
+                    enum:
+                    - Push
+                    - Fetch
+                    type: string
+                required:
+                - commit
+                type: object
+              repository:
+                description: The normalized repository URL, used to detect conflicting GitBranches.
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: kubeproviders.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: KubeProvider
+    plural: kubeproviders
+    singular: kubeprovider
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="AuditFactsReceived")].status
+      name: FactsReceived
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.auditRoute
+      name: Route
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="CommitRequestsServed")].reason
+      name: Saves
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Validated")].status
+      name: Validated
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: KubeProvider defines a cluster to mirror, its credential, and who may use it.
+        properties:
+          spec:
+            description: Desired state of a KubeProvider.
+            properties:
+              allowedApplierClaims:
+                default:
+                - applierNamespaces:
+                  - '{consumer.namespace}'
+                  consumerNamespaces:
+                    from: Same
+                description: 'Grants that allow FluxClaims and ArgoCDClaims to control an applier through this provider. By default, claims in this namespace may control appliers in the namespace of the same name. An empty list allows nobody. Default: [{"applierNamespaces":["{consumer.namespace}"],"consumerNamespaces":{"from":"Same"}}].'
+                items:
+                  description: Lets applier claims control an applier through a KubeProvider.
+                  properties:
+                    applierNamespaces:
+                      description: 'Namespaces that the applier may be in: exact names, {consumer.namespace} for the claim''s own namespace name, or * for all.'
+                      items:
+                        maxLength: 63
+                        type: string
+                        x-kubernetes-validations:
+                        - message: the only variable here is {consumer.namespace}, and it must be the whole value
+                          rule: '!self.contains(''{'') || self == ''{consumer.namespace}'''
+                        - message: 'not a namespace name: lower-case letters, digits and inner dashes, or * alone'
+                          rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                      maxItems: 256
+                      minItems: 1
+                      type: array
+                    consumerNamespaces:
+                      description: Namespaces whose FluxClaims and ArgoCDClaims are allowed.
+                      properties:
+                        from:
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
+                          enum:
+                          - Same
+                          - Names
+                          - Selector
+                          - All
+                          type: string
+                        names:
+                          description: 'Exact namespace names; only with from: Names.'
+                          items:
+                            maxLength: 63
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
+                              rule: self != '*'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                              rule: '!self.contains(''{'')'
+                            - message: 'not a namespace name: lower-case letters, digits and inner dashes'
+                              rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                        selector:
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
+                          properties:
+                            matchExpressions:
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
+                              items:
+                                properties:
+                                  key:
+                                    description: The label.
+                                    type: string
+                                  operator:
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: The values to compare with; only for In and NotIn.
+                                    items:
+                                      type: string
+                                    maxItems: 256
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 64
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels that must have these values.
+                              maxProperties: 64
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                          x-kubernetes-validations:
+                          - message: 'an empty selector would admit every namespace: write from: All for that'
+                            rule: (has(self.matchLabels) && size(self.matchLabels) > 0) || (has(self.matchExpressions) && size(self.matchExpressions) > 0)
+                      required:
+                      - from
+                      type: object
+                      x-kubernetes-validations:
+                      - fieldPath: .names
+                        message: 'from: Names needs names'
+                        rule: self.from != 'Names' || has(self.names)
+                      - fieldPath: .names
+                        message: 'names is only allowed with from: Names'
+                        rule: '!has(self.names) || self.from == ''Names'''
+                      - fieldPath: .selector
+                        message: 'from: Selector needs a selector'
+                        rule: self.from != 'Selector' || has(self.selector)
+                      - fieldPath: .selector
+                        message: 'selector is only allowed with from: Selector'
+                        rule: '!has(self.selector) || self.from == ''Selector'''
+                  required:
+                  - applierNamespaces
+                  - consumerNamespaces
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+              allowedGitTargets:
+                default:
+                - consumerNamespaces:
+                    from: Same
+                  sourceNamespaces:
+                  - '{consumer.namespace}'
+                description: 'Grants that allow GitTargets to mirror through this provider. By default, GitTargets in this namespace may mirror the source namespace of the same name. An empty list allows nobody. Default: [{"consumerNamespaces":{"from":"Same"},"sourceNamespaces":["{consumer.namespace}"]}].'
+                items:
+                  description: Lets GitTargets mirror through a KubeProvider.
+                  properties:
+                    clusterResources:
+                      description: 'Cluster-scoped types that they may mirror: resource.group, a bare resource for the core group, or * for all, including types installed later.'
+                      items:
+                        maxLength: 317
+                        type: string
+                        x-kubernetes-validations:
+                        - message: write resource.group, a bare resource of the core group, or * alone
+                          rule: self == '*' || !self.contains('*')
+                        - message: write resource.group, a bare resource of the core group, or * alone
+                          rule: self.matches('^[-a-z0-9.*]+$')
+                      maxItems: 256
+                      minItems: 1
+                      type: array
+                    consumerNamespaces:
+                      description: Namespaces whose GitTargets are allowed.
+                      properties:
+                        from:
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
+                          enum:
+                          - Same
+                          - Names
+                          - Selector
+                          - All
+                          type: string
+                        names:
+                          description: 'Exact namespace names; only with from: Names.'
+                          items:
+                            maxLength: 63
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
+                              rule: self != '*'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                              rule: '!self.contains(''{'')'
+                            - message: 'not a namespace name: lower-case letters, digits and inner dashes'
+                              rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                        selector:
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
+                          properties:
+                            matchExpressions:
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
+                              items:
+                                properties:
+                                  key:
+                                    description: The label.
+                                    type: string
+                                  operator:
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: The values to compare with; only for In and NotIn.
+                                    items:
+                                      type: string
+                                    maxItems: 256
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 64
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels that must have these values.
+                              maxProperties: 64
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                          x-kubernetes-validations:
+                          - message: 'an empty selector would admit every namespace: write from: All for that'
+                            rule: (has(self.matchLabels) && size(self.matchLabels) > 0) || (has(self.matchExpressions) && size(self.matchExpressions) > 0)
+                      required:
+                      - from
+                      type: object
+                      x-kubernetes-validations:
+                      - fieldPath: .names
+                        message: 'from: Names needs names'
+                        rule: self.from != 'Names' || has(self.names)
+                      - fieldPath: .names
+                        message: 'names is only allowed with from: Names'
+                        rule: '!has(self.names) || self.from == ''Names'''
+                      - fieldPath: .selector
+                        message: 'from: Selector needs a selector'
+                        rule: self.from != 'Selector' || has(self.selector)
+                      - fieldPath: .selector
+                        message: 'selector is only allowed with from: Selector'
+                        rule: '!has(self.selector) || self.from == ''Selector'''
+                    sourceNamespaces:
+                      description: 'Source namespaces that they may mirror: exact names, {consumer.namespace} for the GitTarget''s own namespace name, or * for all.'
+                      items:
+                        maxLength: 63
+                        type: string
+                        x-kubernetes-validations:
+                        - message: the only variable here is {consumer.namespace}, and it must be the whole value
+                          rule: '!self.contains(''{'') || self == ''{consumer.namespace}'''
+                        - message: 'not a namespace name: lower-case letters, digits and inner dashes, or * alone'
+                          rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                      maxItems: 256
+                      minItems: 1
+                      type: array
+                  required:
+                  - consumerNamespaces
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'a grant needs sourceNamespaces, clusterResources or both: this one would grant nothing'
+                    rule: has(self.sourceNamespaces) || has(self.clusterResources)
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+              attribution:
+                description: Author attribution settings for this cluster.
+                properties:
+                  auditRoute:
+                    description: The route on which this cluster's audit events arrive. A route belongs to one namespace. Defaults to NAMESPACE.NAME of this object.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: an audit route is lower-case labels joined by dots, as in a DNS name
+                      rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                type: object
+              client:
+                description: Client rate limits for this cluster. Not allowed with inCluster.
+                properties:
+                  burst:
+                    default: 30
+                    description: 'Maximum burst of requests. Default: 30.'
+                    format: int32
+                    minimum: 1.0
+                    type: integer
+                  qps:
+                    default: 20
+                    description: 'Sustained requests per second. Default: 20.'
+                    format: int32
+                    minimum: 1.0
+                    type: integer
+                type: object
+              commitRequests:
+                default: Ignore
+                description: 'Whether CommitRequests created in this cluster are served, and whether finished ones are deleted. Default: "Ignore".'
+                enum:
+                - Ignore
+                - Reconcile
+                - ReconcileAndDeleteFinished
+                type: string
+              inCluster:
+                description: Uses the operator's own ServiceAccount in its own cluster. The provider must be listed in --in-cluster-kube-providers. Set either this or secretRef.
+                type: object
+              secretRef:
+                description: Secret in this namespace with a kubeconfig for the cluster. Set either this or inCluster.
+                properties:
+                  key:
+                    description: Key in the Secret. Defaults to value, then value.yaml.
+                    maxLength: 253
+                    type: string
+                  name:
+                    description: Name of the Secret, in this object's own namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+            type: object
+            x-kubernetes-validations:
+            - message: set exactly one of secretRef and inCluster
+              rule: has(self.secretRef) != has(self.inCluster)
+            - fieldPath: .secretRef
+              message: 'secretRef is immutable, adding or removing it included: delete this object and create a new one'
+              rule: has(self.secretRef) == has(oldSelf.secretRef) && (!has(self.secretRef) || self.secretRef == oldSelf.secretRef)
+            - fieldPath: .inCluster
+              message: 'inCluster is immutable, adding or removing it included: delete this object and create a new one'
+              rule: has(self.inCluster) == has(oldSelf.inCluster) && (!has(self.inCluster) || self.inCluster == oldSelf.inCluster)
+            - fieldPath: .client
+              message: 'client cannot be set together with inCluster: the operator''s own client is shared'
+              rule: '!has(self.client) || !has(self.inCluster)'
+            - fieldPath: .commitRequests
+              message: 'an inCluster provider takes only Ignore: the requests of the operator''s own cluster are always served'
+              rule: '!has(self.inCluster) || !has(self.commitRequests) || self.commitRequests == ''Ignore'''
+          status:
+            description: Observed state of a KubeProvider.
+            properties:
+              auditRoute:
+                description: The audit route in use, which AuditFactsReceived refers to.
+                type: string
+              commitRequests:
+                description: Where this cluster's CommitRequests are watched. Absent while they are ignored.
+                properties:
+                  namespaces:
+                    default: []
+                    description: 'The watched namespaces; * is a single cluster-wide watch. Default: [].'
+                    items:
+                      type: string
+                    type: array
+                type: object
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: gittargets.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: GitTarget
+    plural: gittargets
+    singular: gittarget
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.branch
+      name: Branch
+      type: string
+    - jsonPath: .spec.path
+      name: Path
+      type: string
+    - jsonPath: .status.commit
+      name: Commit
+      type: string
+    - jsonPath: .status.pendingWrites
+      name: Pending
+      type: integer
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    - jsonPath: .status.streams.summary
+      name: Streams
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="StreamsRunning")].status
+      name: StreamsRunning
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="GitPathAccepted")].status
+      name: GitPathAccepted
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="RenderMatchesLive")].status
+      name: RenderMatchesLive
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="SourceClusterReachable")].reason
+      name: SourceReachable
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="GitBranchReady")].status
+      name: GitBranchReady
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="KubeProviderReady")].status
+      name: KubeProviderReady
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="EncryptionConfigured")].reason
+      name: Encryption
+      priority: 1
+      type: string
+    - jsonPath: .spec.gitBranchRef.name
+      name: GitBranch
+      priority: 1
+      type: string
+    - jsonPath: .spec.kubeProviderRef.name
+      name: KubeProvider
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: GitTarget mirrors a source cluster into one folder of a GitBranch.
+        properties:
+          spec:
+            description: Desired state of a GitTarget.
+            properties:
+              allowedCommitRequests:
+                default:
+                - consumerNamespaces:
+                    from: Same
+                description: 'Grants that allow CommitRequests for this target. By default, those in this namespace are allowed. An empty list allows none. Default: [{"consumerNamespaces":{"from":"Same"}}].'
+                items:
+                  description: Lets CommitRequests save a GitTarget's commit windows.
+                  properties:
+                    consumerNamespaces:
+                      description: Namespaces of the control cluster whose CommitRequests are allowed.
+                      properties:
+                        from:
+                          description: Same is the namespace of this object, Names is the namespaces in names, Selector is the namespaces that match selector, and All is every namespace.
+                          enum:
+                          - Same
+                          - Names
+                          - Selector
+                          - All
+                          type: string
+                        names:
+                          description: 'Exact namespace names; only with from: Names.'
+                          items:
+                            maxLength: 63
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'names must contain exact names: write from: All to admit every namespace'
+                              rule: self != '*'
+                            - message: 'names must contain exact names: a variable would admit every consumer; write from: All for that, or from: Same for this object''s own namespace'
+                              rule: '!self.contains(''{'')'
+                            - message: 'not a namespace name: lower-case letters, digits and inner dashes'
+                              rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                        selector:
+                          description: 'Label selector for namespaces of the control cluster; only with from: Selector. It must not be empty.'
+                          properties:
+                            matchExpressions:
+                              description: Label requirements, which are ANDed with each other and with matchLabels.
+                              items:
+                                properties:
+                                  key:
+                                    description: The label.
+                                    type: string
+                                  operator:
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: The values to compare with; only for In and NotIn.
+                                    items:
+                                      type: string
+                                    maxItems: 256
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 64
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels that must have these values.
+                              maxProperties: 64
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                          x-kubernetes-validations:
+                          - message: 'an empty selector would admit every namespace: write from: All for that'
+                            rule: (has(self.matchLabels) && size(self.matchLabels) > 0) || (has(self.matchExpressions) && size(self.matchExpressions) > 0)
+                      required:
+                      - from
+                      type: object
+                      x-kubernetes-validations:
+                      - fieldPath: .names
+                        message: 'from: Names needs names'
+                        rule: self.from != 'Names' || has(self.names)
+                      - fieldPath: .names
+                        message: 'names is only allowed with from: Names'
+                        rule: '!has(self.names) || self.from == ''Names'''
+                      - fieldPath: .selector
+                        message: 'from: Selector needs a selector'
+                        rule: self.from != 'Selector' || has(self.selector)
+                      - fieldPath: .selector
+                        message: 'selector is only allowed with from: Selector'
+                        rule: '!has(self.selector) || self.from == ''Selector'''
+                    sourceNamespaces:
+                      description: 'Namespaces of the source cluster whose CommitRequests are allowed: exact names, or * for every namespace that the GitTarget may mirror.'
+                      items:
+                        maxLength: 63
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'the namespace must be a literal name: variables are not replaced'
+                          rule: '!self.contains(''{'')'
+                        - message: 'not a namespace name: lower-case letters, digits and inner dashes, or * alone'
+                          rule: self == '*' || self.contains('{') || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                      maxItems: 256
+                      minItems: 1
+                      type: array
+                  type: object
+                  x-kubernetes-validations:
+                  - message: set exactly one of consumerNamespaces and sourceNamespaces
+                    rule: has(self.consumerNamespaces) != has(self.sourceNamespaces)
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+              applierClaimRef:
+                description: The FluxClaim or ArgoCDClaim in this namespace for the applier of this folder. If omitted, an applier follows its own schedule.
+                properties:
+                  kind:
+                    description: Kind of the claim.
+                    enum:
+                    - FluxClaim
+                    - ArgoCDClaim
+                    type: string
+                  name:
+                    description: Name of the claim.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - kind
+                - name
+                type: object
+              branch:
+                description: 'Always refused: the branch is named by the GitBranch in gitBranchRef.'
+                type: string
+              commit:
+                description: Commit window and commit message settings.
+                properties:
+                  message:
+                    description: Go templates for commit messages.
+                    properties:
+                      liveTemplate:
+                        description: Template for commits of live changes.
+                        type: string
+                      reconcileTemplate:
+                        description: Template for commits of a snapshot or resync.
+                        type: string
+                      requestTemplate:
+                        description: Template for commits requested by a CommitRequest; it wraps the request's message.
+                        type: string
+                    type: object
+                  window:
+                    description: When a commit window closes. A change applies from the next window.
+                    properties:
+                      idleTimeout:
+                        description: Closes a window after this long without a change; 0s commits each change separately. Defaults to 5s or maxDuration, whichever is shorter.
+                        maxLength: 64
+                        pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be at most 24h
+                          rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''24h'')'
+                      maxDuration:
+                        default: 1m
+                        description: 'Closes a window this long after it opened, even if changes keep arriving. Default: "1m".'
+                        maxLength: 64
+                        pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be at most 24h
+                          rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''24h'')'
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .idleTimeout
+                      message: idleTimeout may not exceed maxDuration
+                      rule: '!(has(self.idleTimeout) && has(self.maxDuration) && self.idleTimeout.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') && self.maxDuration.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'')) || duration(self.idleTimeout) <= duration(self.maxDuration)'
+                type: object
+              encryption:
+                description: Encryption of sensitive resources. If omitted, they are refused.
+                properties:
+                  age:
+                    description: Encryption for age recipients.
+                    properties:
+                      enabled:
+                        default: false
+                        description: 'Enables age encryption. Default: false.'
+                        type: boolean
+                      recipients:
+                        description: The recipients that can decrypt.
+                        properties:
+                          extractFromSecret:
+                            default: false
+                            description: 'Adds the public keys of the private keys in secretRef. Default: false.'
+                            type: boolean
+                          generateWhenMissing:
+                            default: false
+                            description: 'Generates a key in secretRef if it has none. Requires extractFromSecret. Default: false.'
+                            type: boolean
+                          publicKeys:
+                            description: Age public keys.
+                            items:
+                              maxLength: 4096
+                              minLength: 1
+                              type: string
+                            maxItems: 64
+                            type: array
+                        type: object
+                    type: object
+                  provider:
+                    default: sops
+                    description: 'The format of encrypted files. Default: "sops".'
+                    enum:
+                    - sops
+                    type: string
+                  secretRef:
+                    description: Secret in this namespace with age keys, in entries that end in .agekey.
+                    properties:
+                      group:
+                        default: ''
+                        description: 'API group of the referenced object; always the core group. Default: "".'
+                        enum:
+                        - ''
+                        type: string
+                      kind:
+                        default: Secret
+                        description: 'Kind of the referenced object. Default: "Secret".'
+                        enum:
+                        - Secret
+                        type: string
+                      name:
+                        description: Name of the Secret, in this object's own namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                type: object
+              gitBranchRef:
+                description: The GitBranch to write to. Its allowedGitTargets must allow this namespace.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to this object's namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: 'gitBranchRef is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+              gitProviderRef:
+                description: 'Always refused: the provider is named by the GitBranch in gitBranchRef.'
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+              kubeProviderRef:
+                description: The KubeProvider to mirror from. Its allowedGitTargets must allow this namespace.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to this object's namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: 'kubeProviderRef is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+              kustomize:
+                description: What may be written in a kustomize folder beyond documents and entries.
+                properties:
+                  patches:
+                    default: ReadOnly
+                    description: 'ReadOnly refuses a value that a patch supplies. Edit changes it in the patch. Author also writes patches that override a base. Default: "ReadOnly".'
+                    enum:
+                    - ReadOnly
+                    - Edit
+                    - Author
+                    type: string
+                  sharedFiles:
+                    default: Refuse
+                    description: 'Edit writes a file even if several builds outside the folder change with it. Default: "Refuse".'
+                    enum:
+                    - Refuse
+                    - Edit
+                    type: string
+                type: object
+              onRefusal:
+                default: Ignore
+                description: 'What to do after an edit is refused. Reapply asks the applier to restore the state in Git; it needs an applier claim. Default: "Ignore".'
+                enum:
+                - Ignore
+                - Reapply
+                type: string
+              parentBranch:
+                description: 'Always refused: the parent is named by the GitBranch in gitBranchRef.'
+                type: string
+              path:
+                description: The folder to write, relative to the root of the repository; . is the root itself.
+                maxLength: 4096
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: 'path is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+                - message: path is relative to the repository and must not start or end with a slash; . is its root
+                  rule: '!self.startsWith(''/'') && !self.endsWith(''/'')'
+                - message: path must not have an empty, '.' or '..' segment; . alone is the root of the repository
+                  rule: self == '.' || !self.matches('(^|/)\\.{1,2}(/|$)|//')
+                - message: path must not contain a backslash or a control character
+                  rule: '!self.matches(''[\\x00-\\x1f\\x7f\\\\]'')'
+              placement:
+                description: Where to write an object that has no document yet. Existing documents are never moved.
+                properties:
+                  byType:
+                    additionalProperties:
+                      type: string
+                    description: Path templates for exact types. The key is [GROUP/]VERSION/RESOURCE, without a group for core types.
+                    maxProperties: 256
+                    type: object
+                  default:
+                    description: Path template for every type that byType does not name.
+                    type: string
+                  useKustomize:
+                    description: Creates a kustomization.yaml in path if the folder has none. New documents are always added to an existing kustomization.
+                    type: boolean
+                type: object
+              prune:
+                description: Which deletions reach Git.
+                properties:
+                  mode:
+                    default: OnEvent
+                    description: 'Never keeps every document. OnEvent removes a document when its deletion is observed. Always also removes documents whose objects are missing from a complete snapshot. Default: "OnEvent".'
+                    enum:
+                    - Never
+                    - OnEvent
+                    - Always
+                    type: string
+                type: object
+              serializeNamespace:
+                description: Whether documents contain metadata.namespace. If omitted, this is decided per document from the folder. With false, the target can mirror only one source namespace.
+                type: boolean
+              suspend:
+                default: false
+                description: 'Stops writing to Git. Watches and folder scans continue. Default: false.'
+                type: boolean
+            required:
+            - gitBranchRef
+            - kubeProviderRef
+            - path
+            type: object
+            x-kubernetes-validations:
+            - fieldPath: .onRefusal
+              message: 'onRefusal: Reapply needs applierClaimRef: without a claim nothing can be asked to reapply'
+              rule: '!has(self.onRefusal) || self.onRefusal != ''Reapply'' || has(self.applierClaimRef)'
+            - fieldPath: .gitProviderRef
+              message: 'gitProviderRef belongs to the GitBranch: name a GitBranch in spec.gitBranchRef'
+              rule: '!has(self.gitProviderRef)'
+            - fieldPath: .branch
+              message: 'branch belongs to the GitBranch: name a GitBranch in spec.gitBranchRef'
+              rule: '!has(self.branch)'
+            - fieldPath: .parentBranch
+              message: 'parentBranch belongs to the GitBranch: name a GitBranch in spec.gitBranchRef'
+              rule: '!has(self.parentBranch)'
+          status:
+            description: Observed state of a GitTarget.
+            properties:
+              branch:
+                description: The branch that the GitBranch writes.
+                type: string
+              commit:
+                description: The last published commit that touched this target's folder.
+                type: string
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+              pendingWrites:
+                description: Number of writes that have not been pushed yet.
+                format: int32
+                minimum: 0.0
+                type: integer
+              placement:
+                description: The layout of the folder at the last scan.
+                properties:
+                  mode:
+                    description: The kind of folder. Absent if it has several render roots.
+                    enum:
+                    - Plain
+                    - KustomizeRoot
+                    - KustomizeOverlay
+                    type: string
+                  readOnlyBases:
+                    description: Directories outside the folder that its kustomization includes. They are never written.
+                    items:
+                      type: string
+                    type: array
+                  renderRoot:
+                    description: The kustomization directory that governs new documents, relative to spec.path; . is the folder itself.
+                    type: string
+                  resolvedAt:
+                    description: When this layout was first seen.
+                    format: date-time
+                    type: string
+                  resolvedAtCommit:
+                    description: The commit at which this layout was first seen.
+                    type: string
+                type: object
+              retention:
+                description: Documents kept because of the prune mode. Absent before the first resync and while suspended.
+                properties:
+                  lastChangedAt:
+                    description: When the count or the mode last changed.
+                    format: date-time
+                    type: string
+                  mode:
+                    description: The prune mode at the time of the count.
+                    enum:
+                    - Never
+                    - OnEvent
+                    - Always
+                    type: string
+                  retainedDocuments:
+                    description: Number of documents whose objects no longer exist.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                required:
+                - mode
+                - retainedDocuments
+                type: object
+              staleRecipientFiles:
+                description: Number of encrypted files whose recipients differ from their creation rule or, without one, from this target. Absent when there are none.
+                format: int32
+                minimum: 0.0
+                type: integer
+              streams:
+                description: This target's watches, counted by state.
+                properties:
+                  blocked:
+                    description: Watches that cannot run.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  ready:
+                    description: Watches that have finished their initial replay.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  replaying:
+                    description: Watches that are replaying existing objects.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  summary:
+                    description: READY/TOTAL, for kubectl get.
+                    type: string
+                  total:
+                    description: Number of watches.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                required:
+                - blocked
+                - ready
+                - replaying
+                - summary
+                - total
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: watchrules.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: WatchRule
+    plural: watchrules
+    singular: watchrule
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.gitTargetRef.name
+      name: Target
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.streams.summary
+      name: Streams
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="GitTargetReady")].status
+      name: GitTargetReady
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="StreamsRunning")].status
+      name: StreamsRunning
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="SourceNamespaceAuthorized")].status
+      name: SourceAuthorized
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: WatchRule selects namespaced resources of a source cluster and writes them to a GitTarget.
+        properties:
+          spec:
+            description: Desired state of a WatchRule.
+            properties:
+              gitTargetRef:
+                description: The GitTarget in this namespace that these rules feed.
+                properties:
+                  name:
+                    description: Name of the object, in this object's own namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              rules:
+                description: Resources to watch. An object is mirrored if any rule selects it.
+                items:
+                  description: One selection of namespaced resources.
+                  properties:
+                    apiGroups:
+                      description: API groups; "" is the core group and * is every group. If omitted, the group is inferred from the resource name, and an ambiguous name selects nothing.
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 64
+                      type: array
+                    apiVersions:
+                      description: API versions; * is every served version. Defaults to the preferred version.
+                      items:
+                        maxLength: 63
+                        type: string
+                      maxItems: 64
+                      type: array
+                    objectSelector:
+                      description: Label selector for the objects to mirror. If omitted, all objects are selected.
+                      properties:
+                        matchExpressions:
+                          description: Label requirements, which are ANDed with each other and with matchLabels.
+                          items:
+                            properties:
+                              key:
+                                description: The label.
+                                type: string
+                              operator:
+                                description: In, NotIn, Exists or DoesNotExist.
+                                type: string
+                              values:
+                                description: The values to compare with; only for In and NotIn.
+                                items:
+                                  type: string
+                                maxItems: 256
+                                type: array
+                            required:
+                            - key
+                            - operator
+                            type: object
+                          maxItems: 64
+                          type: array
+                        matchLabels:
+                          additionalProperties:
+                            type: string
+                          description: Labels that must have these values.
+                          maxProperties: 64
+                          type: object
+                      type: object
+                      x-kubernetes-map-type: atomic
+                    resources:
+                      description: Plural names of the resources, such as configmaps, or * for all. Subresources cannot be watched.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'subresources cannot be watched: name the resource itself'
+                          rule: '!self.contains(''/'')'
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                    sourceNamespace:
+                      description: The source namespace to watch, or * for all that the credential can read. Defaults to this rule's namespace.
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - message: 'not a namespace name: lower-case letters, digits and inner dashes, or * alone'
+                        rule: self == '*' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                  required:
+                  - resources
+                  type: object
+                maxItems: 64
+                minItems: 1
+                type: array
+            required:
+            - gitTargetRef
+            - rules
+            type: object
+          status:
+            description: Observed state of a WatchRule or a ClusterWatchRule.
+            properties:
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+              streams:
+                description: This rule's watches, counted by state.
+                properties:
+                  blocked:
+                    description: Watches that cannot run.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  pendingSample:
+                    description: Names of up to five watches that are not ready.
+                    items:
+                      type: string
+                    maxItems: 5
+                    type: array
+                  ready:
+                    description: Watches that have finished their initial replay.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  replaying:
+                    description: Watches that are replaying existing objects.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  summary:
+                    description: READY/TOTAL, for kubectl get.
+                    type: string
+                  total:
+                    description: Number of watches.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                required:
+                - blocked
+                - ready
+                - replaying
+                - summary
+                - total
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: clusterwatchrules.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: ClusterWatchRule
+    plural: clusterwatchrules
+    singular: clusterwatchrule
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.gitTargetRef.name
+      name: Target
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.streams.summary
+      name: Streams
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .spec.gitTargetRef.namespace
+      name: TargetNamespace
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="GitTargetReady")].status
+      name: GitTargetReady
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="StreamsRunning")].status
+      name: StreamsRunning
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: ClusterWatchRule selects cluster-scoped resources of a source cluster and writes them to a GitTarget.
+        properties:
+          spec:
+            description: Desired state of a ClusterWatchRule.
+            properties:
+              gitTargetRef:
+                description: The GitTarget that these rules feed.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                - namespace
+                type: object
+              rules:
+                description: Resources to watch. An object is mirrored if any rule selects it.
+                items:
+                  description: One selection of cluster-scoped resources.
+                  properties:
+                    apiGroups:
+                      description: API groups; "" is the core group and * is every group. If omitted, the group is inferred from the resource name, and an ambiguous name selects nothing.
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 64
+                      type: array
+                    apiVersions:
+                      description: API versions; * is every served version. Defaults to the preferred version.
+                      items:
+                        maxLength: 63
+                        type: string
+                      maxItems: 64
+                      type: array
+                    objectSelector:
+                      description: Label selector for the objects to mirror. If omitted, all objects are selected.
+                      properties:
+                        matchExpressions:
+                          description: Label requirements, which are ANDed with each other and with matchLabels.
+                          items:
+                            properties:
+                              key:
+                                description: The label.
+                                type: string
+                              operator:
+                                description: In, NotIn, Exists or DoesNotExist.
+                                type: string
+                              values:
+                                description: The values to compare with; only for In and NotIn.
+                                items:
+                                  type: string
+                                maxItems: 256
+                                type: array
+                            required:
+                            - key
+                            - operator
+                            type: object
+                          maxItems: 64
+                          type: array
+                        matchLabels:
+                          additionalProperties:
+                            type: string
+                          description: Labels that must have these values.
+                          maxProperties: 64
+                          type: object
+                      type: object
+                      x-kubernetes-map-type: atomic
+                    resources:
+                      description: Plural names of the cluster-scoped resources, such as clusterroles, or * for all.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'subresources cannot be watched: name the resource itself'
+                          rule: '!self.contains(''/'')'
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                  required:
+                  - resources
+                  type: object
+                maxItems: 64
+                minItems: 1
+                type: array
+            required:
+            - gitTargetRef
+            - rules
+            type: object
+          status:
+            description: Observed state of a WatchRule or a ClusterWatchRule.
+            properties:
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+              streams:
+                description: This rule's watches, counted by state.
+                properties:
+                  blocked:
+                    description: Watches that cannot run.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  pendingSample:
+                    description: Names of up to five watches that are not ready.
+                    items:
+                      type: string
+                    maxItems: 5
+                    type: array
+                  ready:
+                    description: Watches that have finished their initial replay.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  replaying:
+                    description: Watches that are replaying existing objects.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  summary:
+                    description: READY/TOTAL, for kubectl get.
+                    type: string
+                  total:
+                    description: Number of watches.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                required:
+                - blocked
+                - ready
+                - replaying
+                - summary
+                - total
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: gitreceivers.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: GitReceiver
+    plural: gitreceivers
+    singular: gitreceiver
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.type
+      name: Type
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.webhookPath
+      name: Path
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: GitReceiver defines a webhook that a Git host calls after a push.
+        properties:
+          spec:
+            description: Desired state of a GitReceiver.
+            properties:
+              secretRef:
+                description: Secret in this namespace with the webhook secret in the key token. The webhook path is derived from it.
+                properties:
+                  name:
+                    description: Name of the object, in this object's own namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              type:
+                description: The Git host's payload and signature format. Use generic-hmac for your own relay.
+                enum:
+                - github
+                - gitlab
+                - gitea
+                - generic-hmac
+                type: string
+            required:
+            - secretRef
+            - type
+            type: object
+          status:
+            description: Observed state of a GitReceiver.
+            properties:
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+              webhookPath:
+                description: URL path of the webhook. Empty while there is no token.
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: commitrequests.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: CommitRequest
+    plural: commitrequests
+    singular: commitrequest
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.author
+      name: Author
+      type: string
+    - jsonPath: .status.commit
+      name: Commit
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Pushed")].status
+      name: Pushed
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Applied")].status
+      name: Applied
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: CommitRequest commits its author's pending changes to a GitTarget now, with its own message.
+        properties:
+          spec:
+            description: Desired state of a CommitRequest.
+            properties:
+              catchUp:
+                default: AsDefinedOnClaim
+                description: 'When to ask the applier of the GitTarget to apply the commit. AfterPush asks at once, and reports the result in the Applied condition. Default: "AsDefinedOnClaim".'
+                enum:
+                - AsDefinedOnClaim
+                - AfterPush
+                type: string
+              gitTargetRef:
+                description: The GitTarget to commit to. In a source cluster, the namespace is required.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to this object's namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              message:
+                description: The commit message, used literally. If omitted, the target's templates apply.
+                maxLength: 1024
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: message must not contain control characters except newline
+                  rule: '!self.matches(''[\\x00-\\x09\\x0b-\\x1f\\x7f]'')'
+                - message: message must contain more than whitespace
+                  rule: self.matches('[^\\s\\p{Z}\\x{85}]')
+              whenNothingToCommit:
+                default: Resolve
+                description: 'What to do if there is nothing to commit. CommitEmpty records the message in an empty commit. Default: "Resolve".'
+                enum:
+                - Resolve
+                - CommitEmpty
+                type: string
+              window:
+                description: Which commit window to attach to, and when to close it.
+                properties:
+                  attach:
+                    default: CurrentOrNext
+                    description: 'CurrentOrNext takes the author''s open window, or else the next one. Next closes an open one first and takes the one after it. Default: "CurrentOrNext".'
+                    enum:
+                    - CurrentOrNext
+                    - Next
+                    type: string
+                  attachTimeout:
+                    default: 5s
+                    description: 'How long to wait for a window. Default: "5s".'
+                    maxLength: 64
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be at most 5m
+                      rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''5m'')'
+                  idleTimeout:
+                    description: Closes the window after this long without a change. If omitted, only maxDuration applies.
+                    maxLength: 64
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be at most 5m
+                      rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''5m'')'
+                  maxDuration:
+                    default: 2s
+                    description: 'Closes the window this long after attaching, even if changes keep arriving. Default: "2s".'
+                    maxLength: 64
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be at most 5m
+                      rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''5m'')'
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .idleTimeout
+                  message: idleTimeout may not exceed maxDuration
+                  rule: '!(has(self.idleTimeout) && has(self.maxDuration) && self.idleTimeout.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') && self.maxDuration.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'')) || duration(self.idleTimeout) <= duration(self.maxDuration)'
+                - fieldPath: .attachTimeout
+                  message: 'attach: Next waits for a window that does not exist yet, so attachTimeout has to be positive'
+                  rule: '!self.attachTimeout.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || !has(self.attachTimeout) || !has(self.attach) || self.attach != ''Next'' || duration(self.attachTimeout) > duration(''0s'')'
+            required:
+            - gitTargetRef
+            type: object
+            x-kubernetes-validations:
+            - message: 'spec is immutable: create a new CommitRequest for each save'
+              rule: self == oldSelf
+            - fieldPath: .whenNothingToCommit
+              message: 'whenNothingToCommit: CommitEmpty needs a message to record'
+              rule: '!has(self.whenNothingToCommit) || self.whenNothingToCommit != ''CommitEmpty'' || has(self.message)'
+          status:
+            description: Observed state of a CommitRequest.
+            properties:
+              appliedRevision:
+                description: The revision that the applier reports as applied.
+                type: string
+              author:
+                description: The user who created the request, according to the audit log.
+                type: string
+              branch:
+                description: The branch that the commit is on.
+                type: string
+              commit:
+                description: The commit that contains the saved changes.
+                type: string
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: fluxclaims.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: FluxClaim
+    plural: fluxclaims
+    singular: fluxclaim
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.kustomizationRef.name
+      name: Kustomization
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="InControl")].reason
+      name: InControl
+      type: string
+    - jsonPath: .status.operation.phase
+      name: Operation
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .spec.kubeProviderRef.name
+      name: KubeProvider
+      priority: 1
+      type: string
+    - jsonPath: .status.source.branch
+      name: Branch
+      priority: 1
+      type: string
+    - jsonPath: .status.operation.appliedRevision
+      name: Applied
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Configured")].reason
+      name: Configured
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: FluxClaim keeps a Flux Kustomization suspended and resumes it for each apply, so that it can share a folder with GitTargets.
+        properties:
+          spec:
+            description: Desired state of a FluxClaim.
+            properties:
+              catchUpAfter:
+                default: 1m
+                description: 'How long after a push to wait before asking the Kustomization to reconcile. 0s disables this. Default: "1m".'
+                maxLength: 64
+                pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
+                type: string
+                x-kubernetes-validations:
+                - message: must be 0s, or from 10s to 24h
+                  rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) == duration(''0s'') || (duration(self) >= duration(''10s'') && duration(self) <= duration(''24h''))'
+              kubeProviderRef:
+                description: The KubeProvider for the Kustomization's cluster. Its allowedApplierClaims must allow this namespace.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to this object's namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: 'kubeProviderRef is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+              kustomizationRef:
+                description: The Kustomization that applies the folders of the GitTargets that name this claim.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to this object's namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: 'kustomizationRef is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+            required:
+            - kubeProviderRef
+            - kustomizationRef
+            type: object
+          status:
+            description: Observed state of a FluxClaim.
+            properties:
+              baseCommit:
+                description: The last commit that the cluster was known to match. After a restart, only live differences from it count as edits.
+                type: string
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              leftovers:
+                description: Objects and fields that Git no longer has and that are still in the cluster. At most 64 are listed.
+                items:
+                  description: An object or field that Git no longer has and that the apply did not remove from the cluster.
+                  properties:
+                    field:
+                      description: The field. Absent if the whole object is left over.
+                      type: string
+                    manager:
+                      description: The field manager that keeps it.
+                      type: string
+                    object:
+                      description: The type, namespace and name of the object.
+                      type: string
+                  required:
+                  - object
+                  type: object
+                type: array
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+              operation:
+                description: The last requested apply.
+                properties:
+                  appliedRevision:
+                    description: The revision that the applier reports as applied.
+                    type: string
+                  commit:
+                    description: The requested commit.
+                    type: string
+                  finishedAt:
+                    description: When the apply was observed to be complete.
+                    format: date-time
+                    type: string
+                  message:
+                    description: Why the apply failed, or what the applier reports while it is unresolved.
+                    type: string
+                  phase:
+                    description: Requested, Running, Settling and Unresolved are in progress; Succeeded and Failed are final.
+                    enum:
+                    - Requested
+                    - Running
+                    - Settling
+                    - Unresolved
+                    - Succeeded
+                    - Failed
+                    type: string
+                  reason:
+                    description: Why the apply was requested. Absent if somebody else triggered it.
+                    enum:
+                    - ForeignCommit
+                    - Refusal
+                    - Repair
+                    - CatchUp
+                    type: string
+                  requestedAt:
+                    description: When the apply was requested.
+                    format: date-time
+                    type: string
+                  suspendToken:
+                    description: 'Flux only: identifies the suspend that follows the apply.'
+                    type: string
+                  token:
+                    description: Identifies the request in the applier's own status.
+                    type: string
+                required:
+                - phase
+                type: object
+              repairPending:
+                description: Whether an apply overwrote a newer edit, so that the cluster has the older value until it is repaired.
+                type: boolean
+              source:
+                description: What the Kustomization applies, as last read.
+                properties:
+                  alsoAppliedBy:
+                    description: Other unclaimed appliers of the same GitRepository. For information only.
+                    items:
+                      description: An unclaimed applier.
+                      properties:
+                        kind:
+                          description: Kind of the applier.
+                          type: string
+                        name:
+                          description: Name of the applier.
+                          type: string
+                        namespace:
+                          description: Namespace of the applier.
+                          type: string
+                      required:
+                      - kind
+                      - name
+                      - namespace
+                      type: object
+                    type: array
+                  branch:
+                    description: The branch that it follows.
+                    type: string
+                  gitRepository:
+                    description: The GitRepository that it fetches.
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      namespace:
+                        description: Namespace of the object.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    - namespace
+                    type: object
+                  url:
+                    description: URL of that repository.
+                    type: string
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: argocdclaims.configbutler.ai
+spec:
+  group: configbutler.ai
+  names:
+    kind: ArgoCDClaim
+    plural: argocdclaims
+    singular: argocdclaim
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.applicationRef.name
+      name: Application
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="InControl")].reason
+      name: InControl
+      type: string
+    - jsonPath: .status.operation.phase
+      name: Operation
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .spec.kubeProviderRef.name
+      name: KubeProvider
+      priority: 1
+      type: string
+    - jsonPath: .status.source.branch
+      name: Branch
+      priority: 1
+      type: string
+    - jsonPath: .status.operation.appliedRevision
+      name: Applied
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Configured")].reason
+      name: Configured
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha3
+    schema:
+      openAPIV3Schema:
+        description: ArgoCDClaim keeps the automated sync of an Argo CD Application off and requests each sync, so that it can share a folder with GitTargets.
+        properties:
+          spec:
+            description: Desired state of an ArgoCDClaim.
+            properties:
+              applicationRef:
+                description: The Application that syncs the folders of the GitTargets that name this claim.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to this object's namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: 'applicationRef is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+              catchUpAfter:
+                default: 0s
+                description: 'How long after a push to wait before asking the Application to sync. 0s disables this, because a sync runs the Application''s hooks. Default: "0s".'
+                maxLength: 64
+                pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
+                type: string
+                x-kubernetes-validations:
+                - message: must be 0s, or from 10s to 24h
+                  rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) == duration(''0s'') || (duration(self) >= duration(''10s'') && duration(self) <= duration(''24h''))'
+              kubeProviderRef:
+                description: The KubeProvider for the Application's cluster. Its allowedApplierClaims must allow this namespace.
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to this object's namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: 'kubeProviderRef is immutable: delete this object and create a new one'
+                  rule: self == oldSelf
+            required:
+            - applicationRef
+            - kubeProviderRef
+            type: object
+          status:
+            description: Observed state of an ArgoCDClaim.
+            properties:
+              baseCommit:
+                description: The last commit that the cluster was known to match. After a restart, only live differences from it count as edits.
+                type: string
+              conditions:
+                description: Current conditions of the object.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed from one value to another.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition reflects.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      description: Machine-readable reason for the status.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: Status of the condition.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastHandledReconcileAt:
+                description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
+                type: string
+              leftovers:
+                description: Objects and fields that Git no longer has and that are still in the cluster. At most 64 are listed.
+                items:
+                  description: An object or field that Git no longer has and that the apply did not remove from the cluster.
+                  properties:
+                    field:
+                      description: The field. Absent if the whole object is left over.
+                      type: string
+                    manager:
+                      description: The field manager that keeps it.
+                      type: string
+                    object:
+                      description: The type, namespace and name of the object.
+                      type: string
+                  required:
+                  - object
+                  type: object
+                type: array
+              observedGeneration:
+                description: The metadata.generation that this status reflects.
+                format: int64
+                type: integer
+              operation:
+                description: The last requested sync.
+                properties:
+                  appliedRevision:
+                    description: The revision that the applier reports as applied.
+                    type: string
+                  commit:
+                    description: The requested commit.
+                    type: string
+                  finishedAt:
+                    description: When the apply was observed to be complete.
+                    format: date-time
+                    type: string
+                  message:
+                    description: Why the apply failed, or what the applier reports while it is unresolved.
+                    type: string
+                  phase:
+                    description: Requested, Running, Settling and Unresolved are in progress; Succeeded and Failed are final.
+                    enum:
+                    - Requested
+                    - Running
+                    - Settling
+                    - Unresolved
+                    - Succeeded
+                    - Failed
+                    type: string
+                  reason:
+                    description: Why the apply was requested. Absent if somebody else triggered it.
+                    enum:
+                    - ForeignCommit
+                    - Refusal
+                    - Repair
+                    - CatchUp
+                    type: string
+                  requestedAt:
+                    description: When the apply was requested.
+                    format: date-time
+                    type: string
+                  suspendToken:
+                    description: 'Flux only: identifies the suspend that follows the apply.'
+                    type: string
+                  token:
+                    description: Identifies the request in the applier's own status.
+                    type: string
+                required:
+                - phase
+                type: object
+              repairPending:
+                description: Whether a sync overwrote a newer edit, so that the cluster has the older value until it is repaired.
+                type: boolean
+              source:
+                description: What the Application syncs, as last read.
+                properties:
+                  branch:
+                    description: The branch that it follows.
+                    type: string
+                  url:
+                    description: URL of the repository.
+                    type: string
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
