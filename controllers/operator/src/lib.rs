@@ -15,4 +15,5 @@ pub mod process;
 mod redis_journal;
 pub mod servers;
 pub mod settings;
+mod upgrade_crds;
 pub mod wiring;

@@ -36,6 +36,10 @@ pub fn run(words: impl IntoIterator<Item = String>, environment: &Environment) -
             },
             Some(Command::Analyze(arguments)) => offline::analyze(&arguments),
             Some(Command::Plan(arguments)) => offline::plan(&arguments),
+            Some(Command::UpgradeCrds) => {
+                let upgraded = crate::upgrade_crds::run(line.flags.source.kubeconfig.as_deref());
+                upgraded.map_or_else(|error| fail(&error), |report| print(&report))
+            }
             None => {
                 let started = logging::install(&line.flags.logging).and_then(|()| {
                     let settings = Settings::new(&line.flags, environment)?;

@@ -58,6 +58,8 @@ pub enum Command {
     Analyze(offline::Analyze),
     /// Show what mirroring the given objects would change in a local directory.
     Plan(Box<offline::Plan>),
+    /// Create or update the CRDs in the cluster, unless objects would lose fields.
+    UpgradeCrds,
     /// Print a page of the reference.
     #[command(hide = true)]
     Docs {

@@ -1,0 +1,142 @@
+//! The subcommand `upgrade-crds`, which the chart runs before an upgrade because Helm never updates CRDs.
+//!
+//! The API server drops every field that a CRD does not declare. A CRD is therefore replaced only by one that has all
+//! of its versions and fields.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, bail};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    CustomResourceDefinition as Crd, JSONSchemaProps, JSONSchemaPropsOrArray,
+};
+use kube::api::{Patch, PatchParams};
+use kube::runtime::wait::{Condition, conditions};
+use kube::{Api, ResourceExt};
+
+const FIELD_MANAGER: &str = "gitops-reverser";
+const POLL: Duration = Duration::from_millis(200);
+/// The limit for the whole command, well within Helm's five minutes for a hook.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Debug, PartialEq, Eq)]
+enum Step {
+    Apply,
+    /// The installed CRD has all of this build's fields, and more.
+    KeepNewer,
+}
+
+/// Applies the CRDs of this build, and returns one line for each.
+pub(crate) fn run(kubeconfig: Option<&Path>) -> Result<String> {
+    rustls::crypto::ring::default_provider()
+        .install_default()
+        .map_err(|_| anyhow!("another TLS crypto provider is already installed"))?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    runtime.block_on(async {
+        let api = Api::all(reconcilers::own_client(kubeconfig).await?);
+        let upgraded = tokio::time::timeout(TIMEOUT, upgrade(&api)).await;
+        upgraded.context("the CRDs were not established within a minute")?
+    })
+}
+
+async fn upgrade(api: &Api<Crd>) -> Result<String> {
+    // Decide for all of them before changing any.
+    let mut steps = Vec::new();
+    for ours in crds::all() {
+        let name = ours.name_any();
+        let installed = api.get_opt(&name).await;
+        let installed = installed.with_context(|| format!("cannot read the CRD {name}"))?;
+        steps.push((decide(installed.as_ref(), &ours)?, name, ours));
+    }
+    let mut report = String::new();
+    for (step, name, ours) in steps {
+        let outcome = match step {
+            Step::KeepNewer => "is newer than this build and was left as it is",
+            Step::Apply => {
+                let applied = apply(api, &name, &ours).await;
+                applied.with_context(|| format!("cannot apply the CRD {name}"))?;
+                "applied"
+            }
+        };
+        report.push_str(&format!("{name} {outcome}\n"));
+    }
+    Ok(report)
+}
+
+/// Applies a CRD and waits until it is served. It polls, so that it needs no right to list CRDs.
+async fn apply(api: &Api<Crd>, name: &str, ours: &Crd) -> kube::Result<()> {
+    let forced = PatchParams::apply(FIELD_MANAGER).force();
+    let mut installed = api.patch(name, &forced, &Patch::Apply(ours)).await?;
+    while !conditions::is_crd_established().matches_object(Some(&installed)) {
+        tokio::time::sleep(POLL).await;
+        installed = api.get(name).await?;
+    }
+    Ok(())
+}
+
+fn decide(installed: Option<&Crd>, ours: &Crd) -> Result<Step> {
+    let (present, wanted) = (installed.map(fields).unwrap_or_default(), fields(ours));
+    match present.difference(&wanted).next() {
+        None => Ok(Step::Apply),
+        Some(_) if wanted.is_subset(&present) => Ok(Step::KeepNewer),
+        Some(lost) => bail!(
+            "no CRD was changed: the installed {} has {lost}, which this build lacks, so objects would lose it. \
+             If that is intended, apply deploy/crds.yaml yourself and upgrade again",
+            ours.name_any()
+        ),
+    }
+}
+
+/// Returns the paths of all fields, each beginning with its version.
+fn fields(crd: &Crd) -> BTreeSet<String> {
+    fn collect(schema: &JSONSchemaProps, path: String, found: &mut BTreeSet<String>) {
+        for (name, field) in schema.properties.iter().flatten() {
+            collect(field, format!("{path}.{name}"), found);
+        }
+        if let Some(JSONSchemaPropsOrArray::Schema(item)) = &schema.items {
+            collect(item, format!("{path}[]"), found);
+        }
+        found.insert(path);
+    }
+    let mut found = BTreeSet::new();
+    for version in &crd.spec.versions {
+        let validation = version.schema.as_ref();
+        if let Some(schema) = validation.and_then(|it| it.open_api_v3_schema.as_ref()) {
+            collect(schema, version.name.clone(), &mut found);
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn crd(version: &str, item_fields: &Value) -> Crd {
+        let schema = json!({"properties": {"rules": {"items": {"properties": item_fields}}}});
+        let mut crd = crds::all().remove(0);
+        crd.spec.versions[0].name = version.to_owned();
+        crd.spec.versions[0].schema =
+            serde_json::from_value(json!({"openAPIV3Schema": schema})).unwrap();
+        crd
+    }
+
+    #[test]
+    fn a_crd_is_replaced_only_if_no_field_is_lost() {
+        let old = crd("v1", &json!({"a": {}}));
+        let new = crd("v1", &json!({"a": {}, "b": {}}));
+        assert_eq!(decide(None, &new).unwrap(), Step::Apply);
+        assert_eq!(decide(Some(&old), &new).unwrap(), Step::Apply);
+        assert_eq!(decide(Some(&new), &new).unwrap(), Step::Apply);
+        assert_eq!(decide(Some(&new), &old).unwrap(), Step::KeepNewer);
+        let forked = crd("v1", &json!({"a": {}, "c": {}}));
+        let error = decide(Some(&forked), &new).unwrap_err().to_string();
+        assert!(error.contains("has v1.rules[].c,"), "{error}");
+        assert!(decide(Some(&crd("v0", &json!({"a": {}}))), &new).is_err());
+    }
+}
