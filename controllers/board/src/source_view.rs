@@ -1,6 +1,7 @@
 //! The published state of a source cluster and of each target that mirrors it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use model::{Collection, Millis, RuleKey, ServedType, TargetKey};
 
@@ -9,8 +10,8 @@ use model::{Collection, Millis, RuleKey, ServedType, TargetKey};
 pub struct SourceView {
     /// Health of the cluster's API.
     pub api: ApiHealth,
-    /// The targets that mirror from it.
-    pub targets: BTreeMap<TargetKey, TargetStreams>,
+    /// The targets that mirror from it. Successive views share unchanged entries, which `Eq` lets compare by address.
+    pub targets: BTreeMap<TargetKey, Arc<TargetStreams>>,
 }
 
 /// Health of a cluster's API.
@@ -43,7 +44,7 @@ pub enum ApiHealth {
 }
 
 /// The streams that feed one target.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TargetStreams {
     /// Generation of the target declaration that this state reflects. Readers compare it with the one they declared.
     pub generation: u64,
@@ -58,7 +59,7 @@ pub struct TargetStreams {
 }
 
 /// Published state of one watch stream.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StreamView {
     pub state: StreamState,
     /// Objects that were left out on purpose in the last snapshot, by reason.
@@ -66,7 +67,7 @@ pub struct StreamView {
 }
 
 /// Lifecycle state of a stream.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StreamState {
     /// The stream is planned but has not started.
     Pending,
@@ -88,7 +89,7 @@ pub enum StreamState {
 }
 
 /// Result of resolving one rule against the cluster's types.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RuleResolution {
     /// The collections that the rule selects; may be none.
     Resolved {

@@ -70,7 +70,9 @@ impl CatalogsByTarget {
         if let Some(known) = known.filter(|known| Arc::ptr_eq(&known.view, &view)) {
             return Some(known.clone());
         }
-        let known = Known::of(view, known);
+        // The targets of one cluster share a catalog.
+        let shared = read.values().find(|other| Arc::ptr_eq(&other.view, &view));
+        let known = shared.cloned().unwrap_or_else(|| Known::of(view, known));
         let mut read = BTreeMap::clone(&read);
         read.insert(target.clone(), known.clone());
         self.read.store(Arc::new(read));

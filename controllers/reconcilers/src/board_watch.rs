@@ -482,10 +482,11 @@ mod tests {
             api: ApiHealth::Reachable {
                 followable_types: 1,
             },
-            targets: BTreeMap::from([(TargetKey::from(&place("a")), TargetStreams::default())]),
+            targets: BTreeMap::from([(TargetKey::from(&place("a")), Arc::default())]),
         };
         let mut now = before.clone();
-        now.targets.insert(TargetKey::from(&place("a")), streams);
+        now.targets
+            .insert(TargetKey::from(&place("a")), Arc::new(streams));
         let woken: Vec<_> = source_wakes(Some(&before), &now).into_keys().collect();
         assert_eq!(
             woken,

@@ -102,7 +102,7 @@ fn source_view(state: StreamState, generation: u64) -> Arc<SourceView> {
         api: ApiHealth::Reachable {
             followable_types: 9,
         },
-        targets: BTreeMap::from([(key(), streams)]),
+        targets: BTreeMap::from([(key(), Arc::new(streams))]),
     })
 }
 

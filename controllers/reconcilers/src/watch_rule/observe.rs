@@ -52,7 +52,7 @@ pub(super) fn observe(context: &Context, key: RuleKey, object: Rule) -> Observed
                 .now()
                 .targets
                 .get(&TargetKey::from(target))
-                .cloned()
+                .map(|streams| TargetStreams::clone(streams))
         });
     let handled = object
         .status()

@@ -1,13 +1,13 @@
 //! The source actor: runs discovery, keeps the watch plans, and starts and stops watches.
 //!
 //! [`state`] contains its state and `published` its view for the board. This file is the event loop: after each event
-//! it reconciles the running watches with the plans. It only ever waits for the next event; discovery and watches run
-//! as separate tasks.
+//! it reconciles the running watches of the affected targets with their plans. It only ever waits for the next event;
+//! discovery and watches run as separate tasks.
 
 mod published;
 mod state;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,8 +15,7 @@ use board::Publisher;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use kube::Client;
-use model::{KubeProviderKey, Now, ServedType};
-use tokio::sync::Notify;
+use model::{KubeProviderKey, Now, ServedType, TargetKey};
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -30,7 +29,7 @@ use crate::metrics::{Metrics, PlanTrigger, RefreshOutcome};
 use crate::settings::Settings;
 use crate::sink::Sink;
 use crate::watch::connection::KubeCollection;
-use crate::watch::progress::Progress;
+use crate::watch::progress::{ChangedTargets, Progress};
 use crate::watch::run::{CollectionWatch, WatchEnd};
 use state::{State, Stream, StreamKey};
 
@@ -81,7 +80,7 @@ enum Event {
     ApiChanged,
     Finished(Id, Finished),
     Failed(JoinError),
-    StreamsChanged,
+    StreamsChanged(BTreeSet<TargetKey>),
     ShutDown,
 }
 
@@ -101,6 +100,8 @@ struct Actor {
     clock: Clock,
     metrics: Metrics,
     state: State,
+    /// What was last published.
+    view: board::SourceView,
     tasks: JoinSet<Finished>,
     /// Maps tasks to watches, to identify a task that panicked.
     watches: BTreeMap<Id, StreamKey>,
@@ -109,7 +110,7 @@ struct Actor {
     refresh_at: Instant,
     api_changes: BoxStream<'static, ()>,
     api_changed: bool,
-    streams_changed: Arc<Notify>,
+    streams_changed: Arc<ChangedTargets>,
     cancel: CancellationToken,
 }
 
@@ -123,6 +124,7 @@ impl Actor {
             client: source.connection.0,
             audit_route: source.connection.2,
             state: State::new(&settings),
+            view: board::SourceView::default(),
             settings,
             publishers: source.publishers,
             clock: source.clock,
@@ -149,11 +151,12 @@ impl Actor {
                 }
                 Event::Finished(id, finished) => self.finished(id, finished),
                 Event::Failed(error) => self.failed(&error),
-                Event::StreamsChanged => {}
+                Event::StreamsChanged(targets) => self.state.changed.extend(targets),
                 Event::ShutDown => break,
             }
-            self.bring_into_line();
-            self.publish();
+            let changed = std::mem::take(&mut self.state.changed);
+            self.bring_into_line(&changed);
+            self.publish(changed);
         }
         self.shut_down().await;
     }
@@ -168,7 +171,7 @@ impl Actor {
             },
             command = inbox.0.recv() => command.map_or(Event::ShutDown, Event::Command),
             () = tokio::time::sleep_until(self.refresh_at), if !self.discovering => Event::RefreshDue,
-            () = self.streams_changed.notified() => Event::StreamsChanged,
+            targets = self.streams_changed.next() => Event::StreamsChanged(targets),
             Some(()) = self.api_changes.next() => Event::ApiChanged,
         }
     }
@@ -289,15 +292,16 @@ impl Actor {
     }
 
     /// Starts and stops watches to match the plans as far as is currently possible.
-    fn bring_into_line(&mut self) {
-        for (target, diff) in self.state.differences() {
+    fn bring_into_line(&mut self, targets: &BTreeSet<TargetKey>) {
+        for target in targets {
+            let diff = self.state.difference(target);
             for collection in diff.stop {
                 self.state.stop(&StreamKey {
                     target: target.clone(),
                     collection,
                 });
             }
-            let Some(sink) = self.state.sink(&target) else {
+            let Some(sink) = self.state.sink(target) else {
                 continue;
             };
             for (collection, served) in diff.start {
@@ -311,7 +315,7 @@ impl Actor {
     }
 
     fn start(&mut self, key: StreamKey, served: ServedType, sink: Arc<dyn Sink>) {
-        let progress = Progress::new(Arc::clone(&self.streams_changed));
+        let progress = Progress::new(key.target.clone(), Arc::clone(&self.streams_changed));
         let wildcard_only = self.state.is_wildcard_only(&key);
         let target = self.state.targets.get(&key.target);
         let applier = target.and_then(|target| target.declaration.applier.clone());
@@ -355,8 +359,9 @@ impl Actor {
         self.state.started(key, stream);
     }
 
-    fn publish(&self) {
-        self.publishers.view.set(published::view(&self.state));
+    fn publish(&mut self, changed: BTreeSet<TargetKey>) {
+        published::update(&mut self.view, &self.state, changed);
+        self.publishers.view.set(self.view.clone());
         let unplanned = self
             .state
             .targets

@@ -1,18 +1,22 @@
 //! Builds the source's view for the board.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use board::{SourceView, TargetStreams};
+use model::TargetKey;
 
 use super::state::{State, StreamKey, Target};
 
-/// Builds the view. Targets whose types are not discovered yet are omitted.
-pub(super) fn view(state: &State) -> SourceView {
-    let targets = state.targets.iter().filter_map(|(key, target)| {
-        let streams = streams(state, target)?;
-        Some((key.clone(), streams))
-    });
-    SourceView {
-        api: state.api.clone(),
-        targets: targets.collect(),
+/// Updates the entries of the changed targets. Targets whose types are not discovered yet are omitted.
+pub(super) fn update(view: &mut SourceView, state: &State, changed: BTreeSet<TargetKey>) {
+    view.api = state.api.clone();
+    for key in changed {
+        let target = state.targets.get(&key);
+        match target.and_then(|target| streams(state, target)) {
+            Some(streams) => view.targets.insert(key, Arc::new(streams)),
+            None => view.targets.remove(&key),
+        };
     }
 }
 

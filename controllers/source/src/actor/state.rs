@@ -60,7 +60,9 @@ pub(super) struct State {
     failures: u32,
     pub(super) api: ApiHealth,
     pub(super) targets: BTreeMap<TargetKey, Target>,
-    pub(super) streams: BTreeMap<StreamKey, Stream>,
+    streams: BTreeMap<TargetKey, BTreeMap<Collection, Stream>>,
+    /// The targets whose watches and view may be out of date. Only these are looked at after an event.
+    pub(super) changed: BTreeSet<TargetKey>,
 }
 
 impl State {
@@ -80,6 +82,7 @@ impl State {
             api: ApiHealth::default(),
             targets: BTreeMap::new(),
             streams: BTreeMap::new(),
+            changed: BTreeSet::new(),
         }
     }
 
@@ -111,18 +114,19 @@ impl State {
             declaration,
         };
         let key = target.declaration.target.clone();
+        self.changed.insert(key.clone());
         self.targets.insert(key, target);
         news && incomplete
     }
 
     pub(super) fn withdraw(&mut self, target: &TargetKey) {
         self.targets.remove(target);
+        self.changed.insert(target.clone());
     }
 
     pub(super) fn resync(&mut self, target: &TargetKey, collection: Option<&Collection>) {
-        for (key, stream) in &self.streams {
-            let asked = collection.is_none_or(|collection| *collection == key.collection);
-            if key.target == *target && asked {
+        for (watched, stream) in self.streams.get(target).into_iter().flatten() {
+            if collection.is_none_or(|collection| collection == watched) {
                 stream.resync.notify_one();
             }
         }
@@ -136,8 +140,10 @@ impl State {
         self.api = ApiHealth::Reachable {
             followable_types: catalog.followable(),
         };
-        for target in self.targets.values_mut() {
-            target.broken.clear();
+        for (key, target) in &mut self.targets {
+            if !std::mem::take(&mut target.broken).is_empty() {
+                self.changed.insert(key.clone());
+            }
         }
         if self.catalog.as_ref() == Some(&catalog) {
             return false;
@@ -147,6 +153,7 @@ impl State {
         for target in self.targets.values_mut() {
             target.plan = Some(plan::resolve(&target.declaration.rules, &catalog));
         }
+        self.changed.extend(self.targets.keys().cloned());
         self.catalog = Some(catalog);
         true
     }
@@ -199,34 +206,23 @@ impl State {
         })
     }
 
-    /// Returns the watches to start and stop for each target.
-    pub(super) fn differences(&self) -> Vec<(TargetKey, PlanDiff)> {
-        let mut targets: BTreeSet<&TargetKey> = self.targets.keys().collect();
-        targets.extend(self.streams.keys().map(|key| &key.target));
-        targets
-            .into_iter()
-            .map(|target| (target.clone(), self.difference(target)))
-            .collect()
-    }
-
-    fn difference(&self, key: &TargetKey) -> PlanDiff {
+    /// Returns the watches to start and stop for a target.
+    pub(super) fn difference(&self, key: &TargetKey) -> PlanDiff {
         let target = self.targets.get(key);
         let mut running = BTreeMap::new();
         let mut stopping = BTreeSet::new();
         let mut misdirected = BTreeSet::new();
-        for (stream_key, stream) in self
-            .streams
-            .iter()
-            .filter(|(other, _)| other.target == *key)
-        {
-            let collection = stream_key.collection.clone();
+        let plan = target.and_then(|target| target.plan.as_ref());
+        for (collection, stream) in self.streams.get(key).into_iter().flatten() {
+            let collection = collection.clone();
+            let wildcard_only = plan.is_some_and(|plan| plan.wildcard_only.contains(&collection));
             let directed = target.is_some_and(|target| {
                 Arc::ptr_eq(&target.declaration.sink, &stream.sink)
                     && target.declaration.applier == stream.applier
             });
             if stream.stopping {
                 stopping.insert(collection);
-            } else if directed && stream.wildcard_only == self.is_wildcard_only(stream_key) {
+            } else if directed && stream.wildcard_only == wildcard_only {
                 running.insert(collection, stream.served.clone());
             } else {
                 misdirected.insert(collection);
@@ -253,11 +249,13 @@ impl State {
     }
 
     pub(super) fn started(&mut self, key: StreamKey, stream: Stream) {
-        self.streams.insert(key, stream);
+        let streams = self.streams.entry(key.target).or_default();
+        streams.insert(key.collection, stream);
     }
 
     pub(super) fn stop(&mut self, key: &StreamKey) {
-        if let Some(stream) = self.streams.get_mut(key) {
+        let streams = self.streams.get_mut(&key.target);
+        if let Some(stream) = streams.and_then(|streams| streams.get_mut(&key.collection)) {
             stream.stopping = true;
             stream.cancel.cancel();
         }
@@ -267,7 +265,7 @@ impl State {
     /// watches the collection again.
     pub(super) fn let_go_by(&self, key: &StreamKey) -> Option<Arc<dyn Sink>> {
         let target = self.targets.get(&key.target)?;
-        let stream = self.streams.get(key)?;
+        let stream = self.stream(key)?;
         let same_branch = Arc::ptr_eq(&stream.sink, &target.declaration.sink);
         let followed = target
             .plan
@@ -276,9 +274,23 @@ impl State {
         (same_branch && !followed).then(|| Arc::clone(&stream.sink))
     }
 
+    fn stream(&self, key: &StreamKey) -> Option<&Stream> {
+        self.streams.get(&key.target)?.get(&key.collection)
+    }
+
+    fn remove_stream(&mut self, key: &StreamKey) -> Option<Stream> {
+        self.changed.insert(key.target.clone());
+        let streams = self.streams.get_mut(&key.target)?;
+        let stream = streams.remove(&key.collection);
+        if streams.is_empty() {
+            self.streams.remove(&key.target);
+        }
+        stream
+    }
+
     /// Records the end of a watch.
     pub(super) fn ended(&mut self, key: &StreamKey, end: WatchEnd) {
-        let stream = self.streams.remove(key);
+        let stream = self.remove_stream(key);
         let target = self.targets.get_mut(&key.target);
         if let (WatchEnd::BranchGone, Some(stream), Some(target)) = (end, stream, target)
             && Arc::ptr_eq(&stream.sink, &target.declaration.sink)
@@ -289,7 +301,7 @@ impl State {
 
     /// Records the unexpected end of a watch.
     pub(super) fn broke(&mut self, key: &StreamKey, now: Millis) {
-        self.streams.remove(key);
+        self.remove_stream(key);
         if let Some(target) = self.targets.get_mut(&key.target) {
             target.broken.insert(key.collection.clone(), now);
         }
@@ -301,7 +313,7 @@ impl State {
             state,
             left_out: BTreeMap::new(),
         };
-        match (self.streams.get(key), target.broken.get(&key.collection)) {
+        match (self.stream(key), target.broken.get(&key.collection)) {
             (Some(stream), _) if !stream.stopping => stream.view.borrow().clone(),
             (_, Some(since)) => idle(StreamState::Blocked {
                 reason: "WatchError".to_owned(),

@@ -1,10 +1,10 @@
 //! Reports the state of a watch to the board.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use board::{StreamState, StreamView};
-use model::Millis;
+use model::{Millis, TargetKey};
 use tokio::sync::{Notify, watch};
 
 use crate::api_error::{ApiError, ApiErrorKind};
@@ -13,23 +13,46 @@ use crate::api_error::{ApiError, ApiErrorKind};
 /// for each object.
 const STEP: usize = 200;
 
+/// The targets with a watch whose status changed since the source actor last looked.
+#[derive(Debug, Default)]
+pub(crate) struct ChangedTargets {
+    targets: Mutex<BTreeSet<TargetKey>>,
+    wake: Notify,
+}
+
+impl ChangedTargets {
+    /// Waits for a change and returns the targets. Loses nothing when it is cancelled.
+    pub(crate) async fn next(&self) -> BTreeSet<TargetKey> {
+        self.wake.notified().await;
+        std::mem::take(&mut self.targets.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn add(&self, target: &TargetKey) {
+        let mut targets = self.targets.lock().unwrap_or_else(PoisonError::into_inner);
+        targets.insert(target.clone());
+        self.wake.notify_one();
+    }
+}
+
 /// The writing end of a watch's status. Only the last value is kept; each update wakes the source actor.
 #[derive(Debug)]
 pub(crate) struct Progress {
     view: watch::Sender<StreamView>,
-    wake: Arc<Notify>,
+    target: TargetKey,
+    changed: Arc<ChangedTargets>,
 }
 
 impl Progress {
     /// Starts as pending.
-    pub(crate) fn new(wake: Arc<Notify>) -> Self {
+    pub(crate) fn new(target: TargetKey, changed: Arc<ChangedTargets>) -> Self {
         let pending = StreamView {
             state: StreamState::Pending,
             left_out: BTreeMap::new(),
         };
         Self {
             view: watch::Sender::new(pending),
-            wake,
+            target,
+            changed,
         }
     }
 
@@ -116,7 +139,7 @@ impl Progress {
             changed
         });
         if changed {
-            self.wake.notify_one();
+            self.changed.add(&self.target);
         }
     }
 }

@@ -215,7 +215,7 @@ impl Bench {
         let directory = board::DirectoryWriter::new().reader();
         let metrics = Metrics::register(&mut registrar, &directory).unwrap();
         let (registry, _) = registrar.finish();
-        let progress = Progress::new(Arc::default());
+        let progress = Progress::new(target.clone(), Arc::default());
         let view = progress.reader();
         let resync = Arc::new(Notify::new());
         let cancel = CancellationToken::new();

@@ -257,7 +257,8 @@ impl RunningSource {
     }
 
     pub(crate) fn streams(&self, name: &str) -> Option<TargetStreams> {
-        self.view.now().targets.get(&target(name)).cloned()
+        let view = self.view.now();
+        view.targets.get(&target(name)).map(AsRef::as_ref).cloned()
     }
 
     /// Returns the streams of a target as `collection: state`.
