@@ -28,6 +28,15 @@ const MIN_EXPANDED_BYTES: usize = 4 << 20;
 /// Reads every document of a text that has no byte order mark and ends with a line break. `padded` says that
 /// the last line break was added, so that a block scalar at the end does not gain it.
 pub(crate) fn parse(text: &str, padded: bool) -> Result<Vec<Document>, SyntaxError> {
+    parse_as(text, padded, |document| document)
+}
+
+/// Like [`parse`], but converts each document at once, so that only one tree is in memory at a time.
+pub(crate) fn parse_as<T>(
+    text: &str,
+    padded: bool,
+    mut convert: impl FnMut(Document) -> T,
+) -> Result<Vec<T>, SyntaxError> {
     if let Some(offset) = text.find(BYTE_ORDER_MARK) {
         // Readers disagree whether it is part of a key, a separator or nothing.
         return Err(SyntaxError {
@@ -50,7 +59,7 @@ pub(crate) fn parse(text: &str, padded: bool) -> Result<Vec<Document>, SyntaxErr
         match event {
             Event::StreamEnd => return Ok(documents),
             Event::DocumentStart { explicit } => {
-                documents.push(builder.document(explicit.then_some(range))?);
+                documents.push(convert(builder.document(explicit.then_some(range))?));
             }
             _ => return Err(builder.error(range.start, "a document was expected")),
         }

@@ -76,10 +76,25 @@ pub fn read(text: &str) -> Result<Vec<Reading>, SyntaxError> {
 /// # Errors
 /// Fails if the text is not valid YAML.
 pub fn read_with(text: &str, fields: &[&[&str]]) -> Result<Vec<Reading>, SyntaxError> {
-    match simple::read(text, fields) {
-        Some(readings) => Ok(readings),
-        None => parse_with(text, fields),
+    fold(text, fields, Vec::new, Vec::push)
+}
+
+/// Like [`read_with`], but adds each document to a state and keeps none. It may start over once, with a new state.
+///
+/// # Errors
+/// Fails if the text is not valid YAML.
+pub fn fold<S>(
+    text: &str,
+    fields: &[&[&str]],
+    start: impl Fn() -> S,
+    add: impl Fn(&mut S, Reading),
+) -> Result<S, SyntaxError> {
+    let mut state = start();
+    if simple::read_each(text, fields, &mut |reading| add(&mut state, reading)).is_none() {
+        state = start();
+        parse_as(text, fields, |reading| add(&mut state, reading))?;
     }
+    Ok(state)
 }
 
 /// Does the same as [`read_with`], always with the parser. For tests, which compare the two.
@@ -87,12 +102,18 @@ pub fn read_with(text: &str, fields: &[&[&str]]) -> Result<Vec<Reading>, SyntaxE
 /// # Errors
 /// Fails if the text is not valid YAML.
 pub fn parse_with(text: &str, fields: &[&[&str]]) -> Result<Vec<Reading>, SyntaxError> {
+    parse_as(text, fields, |reading| reading)
+}
+
+fn parse_as<T>(
+    text: &str,
+    fields: &[&[&str]],
+    mut convert: impl FnMut(Reading) -> T,
+) -> Result<Vec<T>, SyntaxError> {
     let prepared = text::Prepared::new(text);
-    let documents = compose::parse(&prepared.body, prepared.padded)?;
     let mut lines = event::Lines::new(&prepared.body);
-    Ok(documents
-        .into_iter()
-        .map(|document| Reading {
+    compose::parse_as(&prepared.body, prepared.padded, |document| {
+        convert(Reading {
             line: lines.line_of(document.first_byte()),
             lines: fields
                 .iter()
@@ -105,7 +126,7 @@ pub fn parse_with(text: &str, fields: &[&[&str]]) -> Result<Vec<Reading>, Syntax
                 .map(|problem| (problem.line, problem.kind.to_string())),
             value: document.root.into_value(),
         })
-        .collect())
+    })
 }
 
 fn offset_of(document: &tree::Document, keys: &[&str]) -> usize {
@@ -142,10 +163,9 @@ pub fn compose(text: &str) -> Result<Composed<'_>, SyntaxError> {
 /// Fails if the text is not valid YAML.
 pub fn values(text: &str) -> Result<Vec<Value>, SyntaxError> {
     let prepared = text::Prepared::new(text);
-    Ok(compose::parse(&prepared.body, prepared.padded)?
-        .into_iter()
-        .map(|document| document.root.into_value())
-        .collect())
+    compose::parse_as(&prepared.body, prepared.padded, |document| {
+        document.root.into_value()
+    })
 }
 
 /// Returns the bytes of every document of a text: its content, without separators and what surrounds it.
@@ -154,11 +174,9 @@ pub fn values(text: &str) -> Result<Vec<Value>, SyntaxError> {
 /// Fails if the text is not valid YAML.
 pub fn slices(text: &str) -> Result<Vec<String>, SyntaxError> {
     let prepared = text::Prepared::new(text);
-    let documents = compose::parse(&prepared.body, prepared.padded)?;
-    Ok(documents
-        .iter()
-        .map(|document| document.bytes(&prepared.body).to_owned())
-        .collect())
+    compose::parse_as(&prepared.body, prepared.padded, |document| {
+        document.bytes(&prepared.body).to_owned()
+    })
 }
 
 /// Returns whether two values are the same to Kubernetes: numbers are compared by value.

@@ -17,8 +17,12 @@ const MAX_DEPTH: usize = 64;
 /// Longer keys are left to the parser, which has a limit for them.
 const LONGEST_KEY: usize = 256;
 
-/// Reads every document of a text, with the lines of some fields, or nothing at all.
-pub(crate) fn read(text: &str, fields: &[&[&str]]) -> Option<Vec<Reading>> {
+/// Visits every document of a text, with the lines of some fields. Returns `None` as soon as the parser is needed.
+pub(crate) fn read_each(
+    text: &str,
+    fields: &[&[&str]],
+    visit: &mut dyn FnMut(Reading),
+) -> Option<()> {
     let is_simple = |byte: u8| byte == b'\n' || (b' '..=b'~').contains(&byte);
     // Without an early end many bytes are compared at once.
     let is_all_simple = text.bytes().fold(true, |all, byte| all & is_simple(byte));
@@ -31,11 +35,11 @@ pub(crate) fn read(text: &str, fields: &[&[&str]]) -> Option<Vec<Reading>> {
         number: 1,
         held: None,
     };
-    let mut readings = Vec::new();
+    let mut is_first = true;
     while let Some(line) = reader.peek()? {
         if line.is_marker() {
             reader.take(&line);
-        } else if !readings.is_empty() {
+        } else if !is_first {
             return None;
         }
         // An empty document is left to the parser.
@@ -49,7 +53,8 @@ pub(crate) fn read(text: &str, fields: &[&[&str]]) -> Option<Vec<Reading>> {
             fields: fields.iter().copied().enumerate().collect(),
         };
         let value = reader.mapping(0, &mut watched, 0)?;
-        readings.push(Reading {
+        is_first = false;
+        visit(Reading {
             line: first.number,
             value,
             is_empty: false,
@@ -60,7 +65,7 @@ pub(crate) fn read(text: &str, fields: &[&[&str]]) -> Option<Vec<Reading>> {
             return None;
         }
     }
-    (!readings.is_empty()).then_some(readings)
+    (!is_first).then_some(())
 }
 
 /// A line that is neither blank nor a comment.
@@ -412,6 +417,11 @@ fn ends(rest: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn read(text: &str, fields: &[&[&str]]) -> Option<Vec<Reading>> {
+        let mut readings = Vec::new();
+        read_each(text, fields, &mut |reading| readings.push(reading)).map(|()| readings)
+    }
     use crate::parse_with;
 
     const FIELDS: [&[&str]; 2] = [&["metadata", "name"], &["items"]];

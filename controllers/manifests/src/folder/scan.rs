@@ -80,6 +80,21 @@ struct Scan<'a> {
     found: ScannedFile,
 }
 
+/// What the documents of a file have shown so far.
+#[derive(Default)]
+struct Seen {
+    count: usize,
+    /// The line of the first one that is not empty.
+    first_line: Option<u32>,
+    is_encrypted: bool,
+    recipients: BTreeSet<String>,
+    has_list: bool,
+    /// The lines of all fields, which only the items of a `List` need.
+    places: Option<FieldLines>,
+    /// Those that are not Kubernetes objects.
+    others: Vec<Content>,
+}
+
 impl Scan<'_> {
     fn issue(
         &mut self,
@@ -230,7 +245,14 @@ impl Scan<'_> {
                 self.or_ignore_it("store the file as UTF-8"),
             );
         };
-        match read_documents(&text) {
+        let start = || {
+            let mut found = self.found.clone();
+            // A list that grows by one has room for four, and most files hold one document.
+            found.documents.reserve_exact(1);
+            (Scan { found, ..*self }, Seen::default())
+        };
+        let add = |(scan, seen): &mut (Self, Seen), reading| scan.document(&text, reading, seen);
+        match yaml::fold(&text, &NOTED, start, add) {
             Err(error) => {
                 self.found.may_hold_objects = mentions_objects(&text);
                 self.issue(
@@ -240,42 +262,56 @@ impl Scan<'_> {
                     self.or_ignore_it("repair the file"),
                 );
             }
-            Ok(readings) => self.documents(&text, readings),
+            Ok((scan, seen)) => {
+                *self = scan;
+                self.finish(seen);
+            }
         }
     }
 
-    fn documents(&mut self, text: &str, readings: Vec<Reading>) {
-        let encrypted = readings.iter().any(|reading| is_encrypted(&reading.value));
+    /// Takes in the next document of a file.
+    fn document(&mut self, text: &str, reading: Reading, seen: &mut Seen) {
+        let document = seen.count;
+        seen.count += 1;
+        seen.is_encrypted |= is_encrypted(&reading.value);
+        seen.recipients.extend(recipients_of(&reading.value));
+        seen.first_line = seen
+            .first_line
+            .or((!reading.is_empty).then_some(reading.line));
+        if !seen.has_list && list_items(&reading.value).is_some() {
+            seen.has_list = true;
+            seen.places = FieldLines::read(text).ok();
+        }
+        let position = Position {
+            document,
+            item: None,
+        };
+        match self.keep(position, reading) {
+            Some(Content::List { reading, .. }) if !has_encrypted(&reading.value) => {
+                seen.others
+                    .extend(self.items(document, &reading, seen.places.as_ref()));
+            }
+            other => seen.others.extend(other),
+        }
+    }
+
+    /// Judges a file once all its documents are known.
+    fn finish(&mut self, seen: Seen) {
+        let Seen {
+            others, has_list, ..
+        } = seen;
         let named_encrypted = self.path.file_name().ends_with(".sops.yaml");
-        let first = readings.iter().find(|reading| !reading.is_empty);
-        if let (true, false, Some(first)) = (named_encrypted, encrypted, first) {
+        if let (true, false, Some(line)) = (named_encrypted, seen.is_encrypted, seen.first_line) {
             self.issue_of_field(
                 IssueKind::InvalidYaml,
-                first.line,
+                line,
                 "sops",
                 "the file name marks it as encrypted, but it has no sops block",
                 "encrypt the file with sops, or give it another name",
             );
         }
-        let values = readings.iter().map(|reading| &reading.value);
-        let has_list = values.clone().any(|value| list_items(value).is_some());
-        let places = has_list.then(|| FieldLines::read(text).ok()).flatten();
-        self.found.recipients = encrypted.then(|| values.flat_map(recipients_of).collect());
-        // A list that grows by one has room for four, and most files hold one document.
-        self.found.documents.reserve_exact(readings.len());
-        let mut others = Vec::new();
-        for (document, reading) in readings.into_iter().enumerate() {
-            let position = Position {
-                document,
-                item: None,
-            };
-            match self.keep(position, reading) {
-                Some(Content::List { reading, .. }) if !has_encrypted(&reading.value) => {
-                    others.extend(self.items(document, &reading, places.as_ref()));
-                }
-                other => others.extend(other),
-            }
-        }
+        self.found.recipients = seen.is_encrypted.then_some(seen.recipients);
+        self.found.documents.shrink_to_fit();
         let beside = !self.found.documents.is_empty() || !self.found.unnamed.is_empty();
         let is_object = |other: &Content| !matches!(other, Content::Other(lack) if !lack.is_object);
         self.found.may_hold_objects = beside || has_list || others.iter().any(is_object);
