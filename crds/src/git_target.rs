@@ -99,6 +99,11 @@ pub struct GitTargetSpec {
     /// What may be written in a kustomize folder beyond documents and entries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kustomize: Option<Kustomize>,
+    /// How to treat a ${VAR} token that the applier substitutes. Refuse stalls the target if a token is not in the
+    /// live object. Keep leaves the token in place and writes the other fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = "Refuse"))]
+    pub substitutions: Option<Substitutions>,
     /// Which deletions reach Git.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prune: Option<Prune>,
@@ -153,6 +158,16 @@ words! {
         Refuse = "Refuse",
         /// It is written.
         Edit = "Edit",
+    }
+}
+
+words! {
+    /// How to treat a token that the applier substitutes.
+    pub enum Substitutions {
+        /// Its object is refused, and the target stalls.
+        Refuse = "Refuse",
+        /// It stays, and matches any live value.
+        Keep = "Keep",
     }
 }
 

@@ -1,6 +1,6 @@
 //! `gitops-reverser analyze`: reports whether a directory, and which of its subdirectories, can be a target's folder.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
@@ -55,6 +55,7 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
                     )
                 })
                 .collect(),
+            unrendered_notes(&whole),
             sops_config_notes(disk.tree().files, &folders),
         ]
         .concat(),
@@ -267,6 +268,22 @@ fn suggestion(folder: &FolderReport) -> serde_json::Value {
         target["spec"]["serializeNamespace"] = false.into();
     }
     target
+}
+
+/// Names the charts, remote files and plugins, which are never fetched or run.
+fn unrendered_notes(folder: &Folder) -> Vec<String> {
+    let inputs = folder
+        .renders()
+        .flat_map(|(_, render)| &render.unrendered.inputs);
+    let notes = inputs.map(|input| {
+        let line = input.at.line.map_or_else(String::new, |line| format!(":{line}"));
+        format!(
+            "{}{line}: this {} is not rendered; in its builds, objects without a document are left out",
+            input.at.path,
+            input.kind.as_str()
+        )
+    });
+    notes.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Warns about each `.sops.yaml` in a plain folder, which Flux can mistake for a manifest.

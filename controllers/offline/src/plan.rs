@@ -7,7 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use manifests::folder::RecipientSource;
-use manifests::plan::{FileContent, FileEdit};
+use manifests::plan::{FileContent, FileEdit, Omission, Rename};
 use manifests::{Decision, EncryptionContext, Folder, Mode, Outcome, preview};
 use model::{ApplierOwner, FileTree, RepoPath};
 use rand::Rng as _;
@@ -125,7 +125,7 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
     refusals.extend(question.refused);
     let mut left_out = question.left_out;
     let decisions = outcome.decisions.iter();
-    left_out.extend(decisions.filter_map(|one| owned_by_another(one, &question.types)));
+    left_out.extend(decisions.filter_map(|one| left_out_by_plan(one, &question.types)));
     let facts = match &outcome.folder {
         manifests::FolderVerdict::Accepted(facts) => facts.clone(),
         manifests::FolderVerdict::Refused(_) => manifests::plan::FolderFacts::default(),
@@ -142,6 +142,7 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
             builds.join(", ")
         ));
     }
+    diagnostics.extend(outcome.renames.iter().map(rename_note));
     if question.without_managers > 0 {
         diagnostics.push(format!(
             "{} object(s) came without managedFields, so an explicit port or address is treated as allocated, and \
@@ -170,6 +171,20 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
     })
 }
 
+fn rename_note(
+    Rename {
+        object,
+        name,
+        referrers,
+    }: &Rename,
+) -> String {
+    let note = format!("{object} becomes {name} at the next apply");
+    if referrers.is_empty() {
+        return note;
+    }
+    format!("{note}, which also updates {}", referrers.join(", "))
+}
+
 /// Reports the documents of a folder that are never touched.
 pub(super) fn diagnostics(facts: &manifests::plan::FolderFacts) -> Vec<String> {
     [
@@ -193,25 +208,28 @@ pub(super) fn diagnostics(facts: &manifests::plan::FolderFacts) -> Vec<String> {
     .collect()
 }
 
-/// Reports an object that another applier owns.
-fn owned_by_another(one: &manifests::plan::ObjectDecision, types: &Types) -> Option<LeftOutReport> {
-    let Decision::LeftOut { owner } = &one.decision else {
+/// Reports an object that the planner leaves out.
+fn left_out_by_plan(one: &manifests::plan::ObjectDecision, types: &Types) -> Option<LeftOutReport> {
+    let Decision::LeftOut { why } = &one.decision else {
         return None;
     };
-    let owner = match owner {
-        ApplierOwner::Flux { namespace, name } => format!("Kustomization/{namespace}/{name}"),
-        // What follows the name says which object is tracked.
-        ApplierOwner::ArgoCd { tracking_id } => {
-            let name = tracking_id.split(':').next().unwrap_or_default();
-            format!("Application {name}")
+    let reason = match why {
+        Omission::OtherApplier(ApplierOwner::Flux { namespace, name }) => {
+            format!("Kustomization/{namespace}/{name} applies it")
         }
+        // What follows the name says which object is tracked.
+        Omission::OtherApplier(ApplierOwner::ArgoCd { tracking_id }) => {
+            let name = tracking_id.split(':').next().unwrap_or_default();
+            format!("Application {name} applies it")
+        }
+        _ => why.to_string(),
     };
     let kind = types.kind(&one.id.type_id);
     Some(LeftOutReport {
         object: Some(ObjectReport::of(&one.id)),
         kind: kind.map_or_else(|| one.id.type_id.to_string(), str::to_owned),
         name: one.id.name.to_string(),
-        reason: format!("{owner} applies it"),
+        reason,
     })
 }
 

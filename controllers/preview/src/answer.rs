@@ -6,9 +6,9 @@ use std::sync::Arc;
 use branch::cycle::explain;
 use manifests::object_diff::DiffBase;
 use manifests::placement::TypeKey;
-use manifests::plan::{PlacementSource, RetainedReason};
+use manifests::plan::{Omission, PlacementSource, RetainedReason};
 use manifests::{Decision, FileContent, FileEdit, Intent, Outcome};
-use model::{ApplierOwner, LeftOut, ReadError, RefusalScope, RepoPath};
+use model::{LeftOut, ReadError, RefusalScope, RepoPath};
 use views::planner::{Action, FileAction, Planned};
 
 use crate::input::Input;
@@ -79,8 +79,8 @@ fn describe(planned: &mut Planned, decision: &Decision, base: DiffBase<'_>) {
             planned.why = Some(retained(*reason));
             (Action::Retained, Some(path))
         }
-        Decision::LeftOut { owner } => {
-            planned.why = Some(("OtherApplier", applied_by(owner)));
+        Decision::LeftOut { why } => {
+            planned.why = Some((why.reason(), why.to_string()));
             (Action::LeftOut, None)
         }
         Decision::Refused(refusal) => {
@@ -121,7 +121,13 @@ fn compares_content(planned: &Planned, decision: &Decision, base: DiffBase<'_>) 
     // A build can hold an object that a patch deletes, so a folder with builds may know one that it does not make.
     let has_builds = base.folder.renders().next().is_some();
     let is_known = has_builds || folder.find(&planned.id).is_some();
-    is_known && !matches!(decision, Decision::LeftOut { .. })
+    let is_foreign = matches!(
+        decision,
+        Decision::LeftOut {
+            why: Omission::OtherApplier(_)
+        }
+    );
+    is_known && !is_foreign
 }
 
 fn file(edit: &FileEdit, base: DiffBase<'_>) -> (RepoPath, FileAction) {
@@ -156,16 +162,4 @@ fn retained(reason: RetainedReason) -> (&'static str, String) {
     let message =
         format!("the object is gone or not selected, and prune mode {mode} keeps its document");
     (reason, message)
-}
-
-fn applied_by(owner: &ApplierOwner) -> String {
-    match owner {
-        ApplierOwner::Flux { namespace, name } => {
-            format!("it is applied by Kustomization {namespace}/{name}")
-        }
-        ApplierOwner::ArgoCd { tracking_id } => {
-            let name = tracking_id.split(':').next().unwrap_or_default();
-            format!("it is applied by Application {name}")
-        }
-    }
 }

@@ -6,8 +6,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use branch::cycle::{Unreadable, policy_of};
 use fleet::Mirror;
 use manifests::object_diff::DiffBase;
-use manifests::plan::in_other_versions;
-use manifests::{EncryptionContext, Folder, Intent, Mode, Outcome};
+use manifests::plan::{in_other_versions, with_live_generations};
+use manifests::{EncryptionContext, Folder, Intent, Mode, Outcome, Policy};
 use model::FileTree;
 use rand::Rng as _;
 use views::planner::{Plan, PlanError};
@@ -39,7 +39,7 @@ pub(crate) fn plan(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Resul
     } else {
         Mode::Preview
     };
-    let plan = |folder: &mut Folder, intents: &[Intent]| {
+    let plan = |folder: &mut Folder, intents: &[Intent], policy: &Policy| {
         let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
         let encrypting = mirror
             .encryption
@@ -49,13 +49,24 @@ pub(crate) fn plan(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Resul
                 random: &mut random,
                 now: now(),
             });
-        manifests::plan(folder, tree, intents, &policy, mode, encrypting)
+        manifests::plan(folder, tree, intents, policy, mode, encrypting)
             .map_err(|error| unreadable(mirror, &error.source))
     };
-    let mut outcome = plan(folder, &input.intents)?;
+    let mut outcome = plan(folder, &input.intents, &policy)?;
+    let live = with_live_generations(folder, &policy, &outcome, &mut |served, namespace, name| {
+        mirror.catalogs.list(&config.key, served, namespace, name)
+    });
+    if let Some(live) = live {
+        policy = live;
+        outcome = plan(folder, &input.intents, &policy)?;
+    }
     let converted = converted(mirror, input, folder, &outcome)?;
     if !converted.is_empty() {
-        outcome = plan(folder, &[input.intents.as_slice(), &converted].concat())?;
+        outcome = plan(
+            folder,
+            &[input.intents.as_slice(), &converted].concat(),
+            &policy,
+        )?;
     }
     let base = DiffBase {
         tree,

@@ -1,8 +1,13 @@
-//! Detects values that the applier substitutes.
+//! Values that differ between Git and the cluster without anybody having changed them.
 //!
 //! If Git has a `${…}` that the live object does not contain literally, the applier substitutes it. Such a field is
-//! never overwritten, because that would replace a shared template with one cluster's value.
+//! never overwritten, because that would replace a shared template with one cluster's value: `tokens` finds these
+//! fields. `mask` treats them as patterns, as well as content hashes and values that a build cannot know.
 
+mod mask;
+mod pattern;
 mod tokens;
 
-pub(crate) use tokens::{Divergence, divergences};
+pub(crate) use mask::{keep_derived, keep_rendered, keep_tokens};
+pub(crate) use pattern::matches_template;
+pub(crate) use tokens::{Divergence, divergences, has_token};

@@ -1,6 +1,7 @@
 //! Compares the substitution tokens of a document with the live object.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use serde_json::Value;
 
@@ -81,7 +82,7 @@ fn compare<'a>(
 }
 
 /// Whether a token occurs less often in the live text than in the one that the document holds.
-fn loses_token(held: &str, live: &str) -> bool {
+pub(super) fn loses_token(held: &str, live: &str) -> bool {
     let held = tokens(held);
     if held.is_empty() {
         return false;
@@ -91,19 +92,28 @@ fn loses_token(held: &str, live: &str) -> bool {
         .any(|(token, count)| live.get(token).is_none_or(|left| left < count))
 }
 
-/// Counts each `${…}` without nested braces. `$(…)` is not a token: Kubernetes expands it itself. Leading dollar signs
-/// are part of a token, because an applier turns `$${X}` into `${X}`.
+/// Whether a text contains a token.
+pub(crate) fn has_token(text: &str) -> bool {
+    positions(text).next().is_some()
+}
+
 fn tokens(text: &str) -> BTreeMap<&str, usize> {
     let mut counts = BTreeMap::new();
-    for (at, _) in text.match_indices("${") {
-        let inside = at + 2;
-        let brace = text[inside..].find(['{', '}']).map(|end| inside + end);
-        if let Some(end) = brace.filter(|end| text[*end..].starts_with('}')) {
-            let start = text[..at].trim_end_matches('$').len();
-            *counts.entry(&text[start..=end]).or_default() += 1;
-        }
+    for range in positions(text) {
+        *counts.entry(&text[range]).or_default() += 1;
     }
     counts
+}
+
+/// Finds each `${…}` without nested braces. `$(…)` is not a token: Kubernetes expands it itself. Leading dollar signs
+/// are part of a token, because an applier turns `$${X}` into `${X}`.
+pub(super) fn positions(text: &str) -> impl Iterator<Item = Range<usize>> {
+    text.match_indices("${").filter_map(|(at, _)| {
+        let inside = at + 2;
+        let end = inside + text[inside..].find(['{', '}'])?;
+        let start = text[..at].trim_end_matches('$').len();
+        text[end..].starts_with('}').then_some(start..end + 1)
+    })
 }
 
 #[cfg(test)]

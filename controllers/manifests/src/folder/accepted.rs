@@ -8,8 +8,18 @@ use super::builds::{Build, Made, join};
 use super::document::{Claim, Document, Join};
 use super::index::{AcceptedFolder, RULES, Shadow};
 use super::role::Part;
-use crate::kustomize::{Graph, Render, Rendered, file_in};
+use crate::fidelity::has_token;
+use crate::kustomize::{Graph, OpaqueInput, Render, Rendered, file_in};
 use crate::plan::FolderFacts;
+
+/// The identity of a document or rendered object, with tokens that the applier substitutes.
+pub(crate) struct NameTemplate<'a> {
+    pub(crate) group: &'a str,
+    pub(crate) kind: &'a str,
+    pub(crate) namespace: Option<&'a str>,
+    pub(crate) name: &'a str,
+    pub(crate) path: &'a RepoPath,
+}
 
 impl<'a> AcceptedFolder<'a> {
     /// Whether a file holds a sensitive object or an encrypted document.
@@ -122,6 +132,54 @@ impl<'a> AcceptedFolder<'a> {
     /// Returns the builds that render an object.
     pub(crate) fn made(&self, id: &ResourceId) -> &'a [Made] {
         self.0.builds.made(id)
+    }
+
+    /// Returns the rendered objects of which an object is a generation, this one or one with another content hash.
+    pub(crate) fn family(&self, id: &ResourceId) -> &'a [ResourceId] {
+        let family = self.0.builds.family(id);
+        let is_another = |family: &&[ResourceId]| {
+            !family.contains(id) && (!self.made(id).is_empty() || self.find(id).is_some())
+        };
+        Some(family)
+            .filter(|family| !family.is_empty() && !is_another(family))
+            .unwrap_or_default()
+    }
+
+    /// Whether any rendered object has a content hash.
+    pub(crate) fn has_families(&self) -> bool {
+        self.0.builds.has_families()
+    }
+
+    /// Returns an input of a build that is not rendered, if there is one.
+    pub(crate) fn opaque_input(&self) -> Option<&'a OpaqueInput> {
+        let mut builds = self.builds().values();
+        builds.find_map(|build| build.render.unrendered.inputs.first())
+    }
+
+    /// Returns the documents and rendered objects that have a token in their name or namespace.
+    pub(crate) fn templates(&self) -> Vec<NameTemplate<'a>> {
+        let documents = self.0.documents().map(|document| NameTemplate {
+            group: document.group(),
+            kind: document.kind(),
+            namespace: document.namespace(),
+            name: document.name(),
+            path: &document.path,
+        });
+        let built = self.0.renders().flat_map(|(_, render)| {
+            render.objects.iter().filter_map(|object| {
+                Some(NameTemplate {
+                    group: &object.id.group,
+                    kind: &object.id.kind,
+                    namespace: object.namespace(),
+                    name: &object.id.name,
+                    path: render.source(object)?,
+                })
+            })
+        });
+        let documents = documents.filter(|it| self.0.builds.part(it.path) == Part::Alone);
+        let all = documents.chain(built);
+        all.filter(|it| has_token(it.name) || it.namespace.is_some_and(has_token))
+            .collect()
     }
 
     /// Returns the builds by the folder of their kustomization.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use model::{FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
+use model::{FileTree, FolderPath, ObjectName, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::document::{Join, Joining};
 use super::position::Position;
@@ -23,6 +23,8 @@ pub(crate) struct Builds {
     made: HashMap<ResourceId, Vec<Made>>,
     /// Objects whose namespace is missing or a placeholder, by name.
     unresolved: HashMap<String, Vec<Made>>,
+    /// The objects with a content hash, by their identity without it.
+    families: HashMap<ResourceId, Vec<ResourceId>>,
 }
 
 /// The output of one kustomization.
@@ -124,24 +126,39 @@ impl Builds {
     fn index(&mut self) {
         self.made.clear();
         self.unresolved.clear();
+        self.families.clear();
         for (root, build) in &self.builds {
-            for (at, join) in build.joins.iter().enumerate() {
+            for (at, (join, object)) in build.joins.iter().zip(&build.render.objects).enumerate() {
+                let made = Made {
+                    root: root.clone(),
+                    at,
+                };
                 if let Join::Object(id) = join {
-                    let root = root.clone();
-                    self.made
-                        .entry(id.clone())
-                        .or_default()
-                        .push(Made { root, at });
+                    self.made.entry(id.clone()).or_default().push(made);
+                    if let Some(stem) = object.stem.as_deref().and_then(|stem| renamed(id, stem)) {
+                        let family = self.families.entry(stem).or_default();
+                        if !family.contains(id) {
+                            family.push(id.clone());
+                        }
+                    }
                 } else if *join != Join::UnknownKind {
-                    let name = build.render.objects[at].id.name.clone();
-                    let root = root.clone();
-                    self.unresolved
-                        .entry(name)
-                        .or_default()
-                        .push(Made { root, at });
+                    let name = object.stable_id().name.clone();
+                    self.unresolved.entry(name).or_default().push(made);
                 }
             }
         }
+    }
+
+    /// Returns the rendered objects whose identity differs from this one at most in the content hash.
+    pub(crate) fn family(&self, id: &ResourceId) -> &[ResourceId] {
+        let stem = kustomize::stem_of(id.name.as_str()).filter(|_| self.has_families());
+        let family = stem.and_then(|stem| self.families.get(&renamed(id, stem)?));
+        family.map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether any rendered object has a content hash.
+    pub(crate) fn has_families(&self) -> bool {
+        !self.families.is_empty()
     }
 
     /// Returns how the builds use a file.
@@ -187,7 +204,11 @@ impl Builds {
 
     /// Returns the objects of this name whose namespace is missing or a placeholder.
     pub(crate) fn unresolved(&self, name: &str) -> &[Made] {
-        self.unresolved.get(name).map_or(&[], Vec::as_slice)
+        let by_stem = || self.unresolved.get(kustomize::stem_of(name)?);
+        self.unresolved
+            .get(name)
+            .or_else(by_stem)
+            .map_or(&[], Vec::as_slice)
     }
 
     /// Returns every rendered object, in no particular order.
@@ -217,6 +238,14 @@ impl Builds {
     pub(crate) fn give_cache(&mut self, cache: Cache) {
         self.cache = cache;
     }
+}
+
+/// Returns an identity with another name.
+pub(crate) fn renamed(id: &ResourceId, name: &str) -> Option<ResourceId> {
+    Some(ResourceId {
+        name: ObjectName::new(name).ok()?,
+        ..id.clone()
+    })
 }
 
 fn joins(render: &Render, joining: &Joining) -> Vec<Join> {

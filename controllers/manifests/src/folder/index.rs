@@ -477,8 +477,13 @@ impl Folder {
         &self.facts
     }
 
-    /// Whether a file holds a sensitive object or an encrypted document.
+    /// Whether a file holds a sensitive object, an encrypted document or a value of a generated Secret.
     pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
+        let graph = self.builds.graph();
+        let mut readers = graph.folders().filter_map(|folder| graph.get(folder));
+        if readers.any(|reader| reader.keeps_secret_in(path)) {
+            return true;
+        }
         let file = self.scanned.get(path);
         file.is_some_and(|file| {
             let mut documents = file.documents.iter();

@@ -28,7 +28,8 @@ mod scan;
 mod tests;
 mod texts;
 
-pub(crate) use builds::Made;
+pub(crate) use accepted::NameTemplate;
+pub(crate) use builds::{Made, renamed};
 pub use catalog::{KnownType, TypeCatalog, built_in_types, custom_type};
 pub use digest::Digest;
 pub use document::{Document, Join, Joining};

@@ -132,7 +132,7 @@ fn every_issue_is_reported_at_once_and_in_order() {
         ),
         (
             "live/k/kustomization.yaml",
-            regular("resources: []\nnamePrefix: dev-\n"),
+            regular("resources: []\ncrds: [x]\n"),
         ),
         ("live/link.yaml", LINK),
         (
@@ -199,9 +199,8 @@ fn a_kustomization_is_refused_by_what_it_holds_and_accepted_without() {
     let hashed = "configMapGenerator:\n- name: a\n  literals: [b=c]\n";
     let plain = format!("generatorOptions: {{disableNameSuffixHash: true}}\n{hashed}");
     for (text, feature, actor) in [
-        ("resources: []\nvars: [{name: X}]\n", "vars", Actor::Nobody),
+        ("resources: []\ncrds: [x]\n", "crds", Actor::Nobody),
         ("resources: [gone.yaml]\n", "render-failed", Actor::Author),
-        (hashed, "configMapGenerator", Actor::Author),
     ] {
         let issues = read(&kustomization(text)).accept().unwrap_err();
         assert_eq!(issues.len(), 1, "{text}");
@@ -209,7 +208,7 @@ fn a_kustomization_is_refused_by_what_it_holds_and_accepted_without() {
         assert_eq!(issues[0].actor, actor, "{text}");
         assert!(issues[0].message.starts_with(feature), "{}", issues[0]);
     }
-    for text in ["resources: []\n", &plain] {
+    for text in ["resources: []\n", hashed, &plain] {
         assert_eq!(issues(&kustomization(text)), Vec::<String>::new(), "{text}");
     }
 }
@@ -450,7 +449,7 @@ fn what_the_rules_hide_is_not_there_and_some_names_cannot_be_hidden() {
     ];
     assert_eq!(issues(&hidden), Vec::<String>::new());
     let mut shown = hidden.to_vec();
-    shown.push(("live/kustomization.yaml", regular("vars: [{name: a}]\n")));
+    shown.push(("live/kustomization.yaml", regular("crds: [x]\n")));
     assert_eq!(
         issues(&shown),
         ["unsupported-kustomize live/kustomization.yaml:1"]

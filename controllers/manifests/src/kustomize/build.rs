@@ -1,21 +1,22 @@
-//! Runs one build: reads, generates, patches and transforms objects in the same order as kustomize.
+//! Runs one build: gathers and generates objects, transforms them and finishes them in the same order as kustomize.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use model::{FolderPath, Location, RepoPath};
 
 use super::field_spec::WrongShape;
-use super::generate::generate;
+use super::generate::{absorb, generate};
 use super::graph::{Graph, Reader, Resource};
 use super::issue::{BuildError, Feature, Issue, location};
-use super::labels::{Reach, label};
 use super::load::Loader;
 use super::node::{Content, Node, Site, Supplier};
 use super::object::{Id, Object, Origin};
-use super::parse::{FILE_NAMES, Kustomization};
-use super::patches::{apply_operations, patch};
+use super::opaque::{Hidden, OpaqueKind, Unrendered};
+use super::parse::{Behavior, FILE_NAMES, Var};
 use super::read::Purpose;
-use super::{annotations, images, namespace, references, referrers, replicas};
+use super::tables::{Conflict, Table, Tables};
+use super::{names, references, vars};
 
 /// Deeper nesting of bases is refused.
 const MAX_DEPTH: usize = 100;
@@ -24,16 +25,34 @@ const MAX_COMPONENT_USES: usize = 10_000;
 
 /// Builds a folder from the kustomizations in a graph.
 pub(crate) struct Builder<'b, 'a> {
-    loader: &'b mut Loader<'a>,
+    pub(super) loader: &'b mut Loader<'a>,
     graph: &'b Graph,
     root: &'b FolderPath,
     /// Number of entries that refer to each folder; results that are needed again are cached.
     uses: HashMap<&'b FolderPath, usize>,
-    built: HashMap<FolderPath, Vec<Object>>,
+    built: HashMap<FolderPath, Accumulated<'b>>,
     /// Sites of implicit nulls that kustomize turns into empty strings.
     empties: HashSet<Site>,
     /// How often a component was applied.
     applied: usize,
+    pub(super) unrendered: Unrendered,
+}
+
+/// What a kustomization has gathered, and hands to the one that lists it.
+#[derive(Clone, Default)]
+pub(super) struct Accumulated<'b> {
+    pub(super) objects: Vec<Object>,
+    tables: Option<Arc<Tables>>,
+    vars: Vec<(&'b Reader, &'b Var)>,
+    /// The inputs whose objects are not rendered.
+    pub(super) hidden: Vec<Hidden>,
+}
+
+/// The result of a build.
+pub(crate) struct Built {
+    pub(crate) objects: Vec<Object>,
+    pub(crate) tables: Arc<Tables>,
+    pub(crate) unrendered: Unrendered,
 }
 
 impl<'b, 'a> Builder<'b, 'a> {
@@ -57,35 +76,91 @@ impl<'b, 'a> Builder<'b, 'a> {
             built: HashMap::new(),
             empties: HashSet::new(),
             applied: 0,
+            unrendered: Unrendered::default(),
         }
     }
 
-    /// Builds the root.
-    pub(crate) fn build(mut self) -> Result<Vec<Object>, BuildError> {
+    /// Builds the root, then hashes names, follows references and substitutes vars.
+    pub(crate) fn build(mut self) -> Result<Built, BuildError> {
         let root = self.root;
-        let mut objects = self.folder(root, 0, Vec::new())?;
-        self.each(&mut objects, referrers::check)?;
-        if let Err(unclear) = references::follow(&mut objects) {
-            let object = &objects[unclear.object];
-            return Err(self.misshapen(object, &unclear.problem).into());
-        }
-        objects.retain(|object| !is_local(&object.node));
-        for object in &mut objects {
-            finish(&mut object.node);
-            if !self.empties.is_empty() {
+        let mut all = self.folder(root, 0, Accumulated::default())?;
+        let tables = all.tables.take().unwrap_or_else(Tables::builtin);
+        for object in &mut all.objects {
+            if object.needs_hash {
                 fill(&mut object.node, &self.empties);
             }
+            if !all.hidden.is_empty()
+                && (object.needs_hash || object.previous.iter().any(|id| id.name != object.name()))
+            {
+                self.unrendered.expose(
+                    "the name of an object that is renamed",
+                    object.name().into(),
+                );
+            }
+            if object.needs_hash {
+                names::append_hash(object);
+            }
         }
-        Ok(objects)
+        if let Err(unclear) = references::follow(&mut all.objects, &tables, &all.hidden) {
+            return Err(self
+                .misshapen(&all.objects[unclear.object], &unclear.problem)
+                .into());
+        }
+        self.substitute(&mut all, &tables)?;
+        let mut objects = all.objects;
+        objects.retain(|object| !is_local(&object.node));
+        for object in objects.iter_mut().filter(|_| !self.empties.is_empty()) {
+            fill(&mut object.node, &self.empties);
+        }
+        objects
+            .iter_mut()
+            .for_each(|object| finish(&mut object.node));
+        Ok(Built {
+            objects,
+            tables,
+            unrendered: self.unrendered,
+        })
     }
 
-    /// Builds a folder. A component starts from `inherited`, the objects that its parent has gathered so far.
+    fn substitute(&mut self, all: &mut Accumulated<'_>, tables: &Tables) -> Result<(), BuildError> {
+        let mut values = vars::Values::new();
+        for (reader, var) in &all.vars {
+            let site = Site {
+                file: reader.file,
+                at: var.name.at,
+            };
+            let value = vars::value(&all.objects, var, site)
+                .map_err(|problem| bad_var(reader, var, problem))?;
+            match (&value, all.hidden.is_empty()) {
+                (None, true) => return Err(bad_var(reader, var, "it matches no object")),
+                (None, false) => self.unrendered.assumed += 1,
+                (Some(value), false) => self
+                    .unrendered
+                    .expose("the source of a var", value.to_value()),
+                (Some(_), true) => {}
+            }
+            if values
+                .insert(var.name.value.clone(), (site, value))
+                .is_some()
+            {
+                return Err(bad_var(reader, var, "the build defines it twice"));
+            }
+        }
+        if values.is_empty() {
+            return Ok(());
+        }
+        self.each(&mut all.objects, |object| {
+            vars::substitute(object, tables.get(Table::Vars), &values)
+        })
+    }
+
+    /// Builds a folder. A component starts from `all`, what its parent has gathered so far.
     fn folder(
         &mut self,
         folder: &FolderPath,
         depth: usize,
-        inherited: Vec<Object>,
-    ) -> Result<Vec<Object>, BuildError> {
+        mut all: Accumulated<'b>,
+    ) -> Result<Accumulated<'b>, BuildError> {
         let graph = self.graph;
         let Some(reader) = graph.get(folder) else {
             return Err(missing(folder).into());
@@ -96,39 +171,18 @@ impl<'b, 'a> Builder<'b, 'a> {
             let remedy = "nest fewer bases";
             return Err(Issue::of_author(Feature::RenderFailed, at, message, remedy).into());
         }
-        if let Some(objects) = self.built.get(folder) {
-            return Ok(objects.clone());
+        if let Some(built) = self.built.get(folder) {
+            return Ok(built.clone());
         }
-        let mut gathered = Gathered {
-            ids: inherited.iter().map(Object::id).collect(),
-            objects: inherited,
-        };
-        for resource in &reader.resources {
-            let objects = match &resource.value {
-                Resource::File(path) => self.file(path)?,
-                Resource::Folder(folder) if graph.is_component(folder) => {
-                    return Err(wrong_list(reader, resource.line, "resources", "components"));
-                }
-                Resource::Folder(folder) => self.folder(folder, depth + 1, Vec::new())?,
-            };
-            for object in objects {
-                let clash = gathered.add(object);
-                clash
-                    .map_err(|object| self.clash(reader, ("resources", resource.line), &object))?;
-            }
-        }
-        for object in generate(reader, self.loader)? {
-            if gathered.ever_knew(&object.id()) {
-                return Err(self.clash(reader, ("configMapGenerator", object.line), &object));
-            }
-            let clash = gathered.add(object);
-            let field = "configMapGenerator";
-            clash.map_err(|object| self.clash(reader, (field, object.line), &object))?;
-        }
+        self.gather(reader, depth, &mut all)?;
+        let own = Tables::configured(&reader.configurations);
+        let tables = own.and_then(|own| Tables::accumulate(all.tables.take(), own));
+        all.tables = Some(tables.map_err(|it| conflict(reader, it))?);
+        self.note_opaque(reader, &mut all)?;
+        self.generate(reader, &mut all)?;
         for patch in &reader.patches {
             self.empties.extend(&patch.manifests.empties);
         }
-        let mut objects = gathered.objects;
         for component in &reader.components {
             if !graph.is_component(&component.value) {
                 return Err(wrong_list(
@@ -151,15 +205,121 @@ impl<'b, 'a> Builder<'b, 'a> {
                 )
                 .into());
             }
-            objects = self.folder(&component.value, depth + 1, objects)?;
+            all = self.folder(&component.value, depth + 1, all)?;
         }
-        let mut objects = patch(objects, &reader.patches, self.loader)?;
+        let tables = all.tables.clone().unwrap_or_else(Tables::builtin);
+        self.transform(reader, &tables, &mut all)?;
         self.loader.check()?;
-        self.transform(reader, &mut objects)?;
-        if self.uses.get(folder).is_some_and(|uses| *uses > 1) {
-            self.built.insert(folder.clone(), objects.clone());
+        for var in &reader.kustomization.vars {
+            vars::bind(&mut all.objects, var).map_err(|problem| bad_var(reader, var, problem))?;
+            all.vars.push((reader, var));
         }
-        Ok(objects)
+        if self.uses.get(folder).is_some_and(|uses| *uses > 1) {
+            self.built.insert(folder.clone(), all.clone());
+        }
+        Ok(all)
+    }
+
+    /// Adds what the entries of `resources:` yield.
+    fn gather(
+        &mut self,
+        reader: &Reader,
+        depth: usize,
+        all: &mut Accumulated<'b>,
+    ) -> Result<(), BuildError> {
+        let mut ids: HashSet<Id> = all.objects.iter().map(Object::id).collect();
+        for resource in &reader.resources {
+            let objects = match &resource.value {
+                Resource::File(path) => self.file(path)?,
+                Resource::Folder(folder) if self.graph.is_component(folder) => {
+                    return Err(wrong_list(reader, resource.line, "resources", "components"));
+                }
+                Resource::Folder(folder) => {
+                    let base = self.folder(folder, depth + 1, Accumulated::default())?;
+                    if let Some(tables) = base.tables {
+                        let tables = Tables::accumulate(all.tables.take(), tables);
+                        all.tables = Some(tables.map_err(|it| conflict(reader, it))?);
+                    }
+                    all.vars.extend(base.vars);
+                    all.hidden.extend(base.hidden);
+                    base.objects
+                }
+            };
+            for object in objects {
+                if !ids.insert(object.id()) {
+                    return Err(clash(reader, ("resources", resource.line), &object));
+                }
+                all.objects.push(object);
+            }
+        }
+        Ok(())
+    }
+
+    fn note_opaque(
+        &mut self,
+        reader: &Reader,
+        all: &mut Accumulated<'_>,
+    ) -> Result<(), BuildError> {
+        for input in &reader.opaque {
+            all.hidden.push(Hidden {
+                may_be_hashed: input.kind == OpaqueKind::Plugin,
+                ..Hidden::default()
+            });
+            self.unrendered.inputs.push(input.clone());
+        }
+        for file in &reader.mentioned {
+            if let Resource::File(path) = file
+                && let Some(bytes) = self.loader.bytes(path)?
+            {
+                let text = String::from_utf8_lossy(&bytes);
+                self.unrendered
+                    .expose("the values file of a chart", text.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the generated objects, or merges them into those of their names.
+    fn generate(&mut self, reader: &Reader, all: &mut Accumulated<'_>) -> Result<(), BuildError> {
+        let generated = generate(reader, self.loader)?;
+        if generated.is_empty() {
+            return Ok(());
+        }
+        let mut known: HashMap<Id, Vec<usize>> = HashMap::new();
+        for (at, object) in all.objects.iter().enumerate() {
+            let ids: HashSet<Id> = object
+                .previous
+                .iter()
+                .cloned()
+                .chain([object.id()])
+                .collect();
+            ids.into_iter()
+                .for_each(|id| known.entry(id).or_default().push(at));
+        }
+        for (index, (object, behavior)) in generated.into_iter().enumerate() {
+            let (list, _) = reader.kustomization.generator_list(index);
+            let named = known.entry(object.id()).or_default();
+            match (&named[..], behavior) {
+                ([], Behavior::Create) => {
+                    named.push(all.objects.len());
+                    all.objects.push(object);
+                }
+                (_, Behavior::Create) => return Err(clash(reader, (list, object.line), &object)),
+                ([at], _) => absorb(&mut all.objects[*at], object, behavior),
+                ([], _) if !all.hidden.is_empty() => self.unrendered.assumed += 1,
+                _ => {
+                    let at = location(&reader.path, object.line, Some(list.to_owned()));
+                    let message = format!(
+                        "the entry for {} does not match exactly one object to merge or replace",
+                        object.title()
+                    );
+                    let remedy =
+                        "give it the name and namespace of that object, or remove behavior";
+                    return Err(Issue::of_author(Feature::RenderFailed, at, message, remedy).into());
+                }
+            }
+        }
+        Ok(())
     }
 
     fn file(&mut self, path: &RepoPath) -> Result<Vec<Object>, BuildError> {
@@ -178,50 +338,8 @@ impl<'b, 'a> Builder<'b, 'a> {
         Ok(objects.collect())
     }
 
-    fn transform(&self, reader: &Reader, objects: &mut [Object]) -> Result<(), BuildError> {
-        let kustomization = &reader.kustomization;
-        let file = reader.file;
-        if let Some(target) = &kustomization.namespace {
-            let supplier = Supplier::Namespace(Site {
-                file,
-                at: target.at,
-            });
-            self.each(objects, |object| {
-                namespace::relocate(object, &target.value, &supplier)
-            })?;
-            let mut ids = HashSet::with_capacity(objects.len());
-            if let Some(object) = objects.iter().find(|object| !ids.insert(object.id())) {
-                return Err(self.clash(reader, ("namespace", target.line), object));
-            }
-        }
-        self.each(objects, |object| relabel(object, kustomization, reader))?;
-        for patch in reader.patches.iter().filter(|patch| patch.is_late()) {
-            apply_operations(objects.iter_mut(), patch)?;
-        }
-        for entry in &kustomization.replicas {
-            let mut found = false;
-            for object in objects
-                .iter_mut()
-                .filter(|object| replicas::is_for(entry, object))
-            {
-                found = true;
-                let scaled = replicas::scale(object, entry, file);
-                scaled.map_err(|problem| self.misshapen(object, &problem))?;
-            }
-            if !found {
-                let at = location(&reader.path, entry.name.line, Some("replicas".to_owned()));
-                let message = format!("the entry {:?} matches no workload", entry.name.value);
-                let remedy = "correct the name, or remove the entry";
-                return Err(Issue::of_author(Feature::RenderFailed, at, message, remedy).into());
-            }
-        }
-        self.each(objects, |object| {
-            images::rename(object, &kustomization.images, file)
-        })
-    }
-
     /// Applies a transformer to every object.
-    fn each(
+    pub(super) fn each(
         &self,
         objects: &mut [Object],
         mut change: impl FnMut(&mut Object) -> Result<(), WrongShape>,
@@ -232,7 +350,7 @@ impl<'b, 'a> Builder<'b, 'a> {
         Ok(())
     }
 
-    fn misshapen(&self, object: &Object, problem: &WrongShape) -> Issue {
+    pub(super) fn misshapen(&self, object: &Object, problem: &WrongShape) -> Issue {
         let path = self.loader.path(object.origin.file);
         let at = Location {
             path: path.cloned().unwrap_or_else(|| fallback(self.root)),
@@ -247,55 +365,32 @@ impl<'b, 'a> Builder<'b, 'a> {
         );
         Issue::of_author(Feature::RenderFailed, at, message, "correct the field")
     }
-
-    fn clash(&self, reader: &Reader, (field, line): (&str, u32), object: &Object) -> BuildError {
-        let at = location(&reader.path, line, Some(field.to_owned()));
-        let message = format!("duplicate object {}", object.title());
-        let remedy = "keep one of the two, or give them different names or namespaces";
-        Issue::of_author(Feature::RenderFailed, at, message, remedy).into()
-    }
 }
 
-fn relabel(
-    object: &mut Object,
-    kustomization: &Kustomization,
-    reader: &Reader,
-) -> Result<(), WrongShape> {
-    let file = reader.file;
-    for entry in &kustomization.labels {
-        let reach = match (entry.include_selectors, entry.include_templates) {
-            (true, _) => Reach::Selectors,
-            (false, true) => Reach::Templates,
-            (false, false) => Reach::Metadata,
-        };
-        label(object, &entry.pairs, reach, file)?;
-    }
-    label(object, &kustomization.common_labels, Reach::Selectors, file)?;
-    annotations::annotate(object, &kustomization.common_annotations, file)
+/// Reports a second object with one id.
+pub(super) fn clash(reader: &Reader, (field, line): (&str, u32), object: &Object) -> BuildError {
+    let at = location(&reader.path, line, Some(field.to_owned()));
+    let message = format!("duplicate object {}", object.title());
+    let remedy = "keep one of the two, or give them different names or namespaces";
+    Issue::of_author(Feature::RenderFailed, at, message, remedy).into()
 }
 
-/// The objects accumulated so far, with unique ids.
-struct Gathered {
-    objects: Vec<Object>,
-    ids: HashSet<Id>,
+/// Reports field specs that kustomize cannot merge.
+pub(super) fn conflict(reader: &Reader, Conflict(path): Conflict) -> BuildError {
+    let message = format!("two field specs for {path} disagree on create");
+    Issue::of_author(
+        Feature::RenderFailed,
+        location(&reader.path, 1, None),
+        message,
+        "make them agree",
+    )
+    .into()
 }
 
-impl Gathered {
-    /// Whether an object has or had this id.
-    fn ever_knew(&self, id: &Id) -> bool {
-        let mut objects = self.objects.iter();
-        self.ids.contains(id) || objects.any(|object| object.previous.contains(id))
-    }
-
-    /// Adds an object, or returns it if its id is already in use.
-    fn add(&mut self, object: Object) -> Result<(), Box<Object>> {
-        if self.ids.insert(object.id()) {
-            self.objects.push(object);
-            Ok(())
-        } else {
-            Err(Box::new(object))
-        }
-    }
+fn bad_var(reader: &Reader, var: &Var, problem: &str) -> BuildError {
+    let at = location(&reader.path, var.name.line, Some("vars".to_owned()));
+    let message = format!("the var {:?} cannot be resolved: {problem}", var.name.value);
+    Issue::of_author(Feature::RenderFailed, at, message, "correct the entry").into()
 }
 
 /// Returns the default path of a folder's kustomization file.

@@ -1,5 +1,6 @@
 //! Field specs: fields selected by kind and path, as in kustomize's transformer tables.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde_json::Value;
@@ -7,42 +8,69 @@ use serde_json::Value;
 use super::node::{Content, Node, Supplier};
 use super::object::{Step, Trail, TypeOf};
 
+/// Selects types; an empty part matches all.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Gvk {
+    pub(crate) group: String,
+    pub(crate) version: String,
+    pub(crate) kind: String,
+}
+
+impl Gvk {
+    pub(crate) fn new(group: &str, version: &str, kind: &str) -> Self {
+        Self {
+            group: group.to_owned(),
+            version: version.to_owned(),
+            kind: kind.to_owned(),
+        }
+    }
+
+    pub(crate) fn selects(&self, what: TypeOf<'_>) -> bool {
+        (self.kind.is_empty() || self.kind == what.kind)
+            && (self.group.is_empty() || self.group == what.group)
+            && (self.version.is_empty() || self.version == what.version)
+    }
+
+    pub(crate) fn as_type(&self) -> TypeOf<'_> {
+        TypeOf {
+            group: &self.group,
+            version: &self.version,
+            kind: &self.kind,
+        }
+    }
+}
+
 /// A field that a transformer writes.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct FieldSpec {
-    /// The group; empty matches all.
-    pub(crate) group: &'static str,
-    /// The version; empty matches all.
-    pub(crate) version: &'static str,
-    /// The kind; empty matches all.
-    pub(crate) kind: &'static str,
+    /// The types that have it.
+    pub(crate) of: Gvk,
     /// The keys that lead to the field. Lists are traversed; a key with brackets must contain a list.
-    pub(crate) path: &'static str,
+    pub(crate) path: String,
     /// Whether missing fields are created.
     pub(crate) create: bool,
 }
 
 impl FieldSpec {
     /// Returns a spec whose field is created if missing.
-    pub(crate) const fn made(
-        group: &'static str,
-        version: &'static str,
-        kind: &'static str,
-        path: &'static str,
-    ) -> Self {
+    pub(crate) fn made(group: &str, version: &str, kind: &str, path: &str) -> Self {
         Self {
-            group,
-            version,
-            kind,
-            path,
+            of: Gvk::new(group, version, kind),
+            path: path.to_owned(),
             create: true,
         }
     }
 
+    /// Returns a spec, for all versions, whose field is written only if it exists.
+    pub(crate) fn found(group: &str, kind: &str, path: &str) -> Self {
+        Self {
+            create: false,
+            ..Self::made(group, "", kind, path)
+        }
+    }
+
     pub(crate) fn is_for(&self, what: TypeOf<'_>) -> bool {
-        (self.kind.is_empty() || self.kind == what.kind)
-            && (self.group.is_empty() || self.group == what.group)
-            && (self.version.is_empty() || self.version == what.version)
+        self.of.selects(what)
     }
 
     /// Calls `visit` with every node at the path, creating fields if the spec allows it.
@@ -53,7 +81,7 @@ impl FieldSpec {
         visit: &mut Visit<'_>,
     ) -> Result<(), WrongShape> {
         let make = if self.create { make } else { &Make::Nothing };
-        walk(node, self.path, make, visit)
+        walk(node, &self.path, make, visit)
     }
 }
 
@@ -64,18 +92,19 @@ pub(crate) fn walk(
     make: &Make<'_>,
     visit: &mut Visit<'_>,
 ) -> Result<(), WrongShape> {
-    walk_on(node, path, Trail::Start, make, visit)
+    let path = path.strip_prefix('/').unwrap_or(path);
+    Walk { make }.down(node, Some(path), Trail::Start, visit)
 }
 
-/// Continues a walk at a node.
-pub(crate) fn walk_on(
-    node: &mut Node,
-    path: &str,
-    trail: Trail<'_>,
-    make: &Make<'_>,
-    visit: &mut Visit<'_>,
-) -> Result<(), WrongShape> {
-    Walk { make }.down(node, Some(path), trail, visit)
+/// Splits the first key off a path. A slash in a key is escaped by a backslash.
+fn first_key(path: &str) -> (Cow<'_, str>, Option<&str>) {
+    let mut slashes = path.match_indices('/').map(|(at, _)| at);
+    let end = slashes.find(|at| !path[..*at].ends_with('\\'));
+    let (key, rest) = end.map_or((path, None), |at| (&path[..at], Some(&path[at + 1..])));
+    match key.contains('/') {
+        true => (key.replace("\\/", "/").into(), rest),
+        false => (key.into(), rest),
+    }
 }
 
 /// Callback for a node at the end of a path.
@@ -161,11 +190,8 @@ impl Walk<'_> {
                 self.down(item, Some(path), Trail::Item(&trail, at), visit)
             }),
             Content::Mapping(fields) => {
-                let (name, rest) = match path.split_once('/') {
-                    Some((name, rest)) => (name, Some(rest)),
-                    None => (path, None),
-                };
-                match self.field(fields, name, rest.is_none()) {
+                let (name, rest) = first_key(path);
+                match self.field(fields, &name, rest.is_none()) {
                     Some((name, field)) => self.down(field, rest, Trail::Key(&trail, name), visit),
                     None => Ok(()),
                 }

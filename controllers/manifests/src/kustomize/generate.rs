@@ -1,4 +1,4 @@
-//! Generates objects from the entries of `configMapGenerator:`.
+//! Generates objects from the entries of `configMapGenerator:` and `secretGenerator:`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,41 +7,103 @@ use model::RepoPath;
 
 use super::generator::{
     GeneratorEntry, GeneratorError, GeneratorOptions, Input, Text, generate as generated,
+    generate_secret,
 };
 use super::graph::Reader;
 use super::issue::{BuildError, Feature, Issue, location};
 use super::lines::offset;
 use super::load::Loader;
 use super::manifest::too_large;
-use super::node::{FileId, Site};
+use super::node::{Content, FileId, Node, Site, Supplier};
 use super::object::{Object, Origin};
-use super::parse::{self, Located, Pairs};
+use super::parse::{self, Behavior, Located, Pairs};
 
-/// Generates the objects of a kustomization.
+/// Generates the objects of a kustomization, each with its behavior towards an object of the same id.
 pub(crate) fn generate(
     reader: &Reader,
     loader: &mut Loader<'_>,
-) -> Result<Vec<Object>, BuildError> {
-    let shared = options(&reader.kustomization.generator_options, reader.file);
-    let entries = reader.kustomization.config_maps.iter().enumerate();
+) -> Result<Vec<(Object, Behavior)>, BuildError> {
+    let kustomization = &reader.kustomization;
+    let shared = options(&kustomization.generator_options, reader.file);
     let mut objects = Vec::new();
-    for (index, entry) in entries {
+    for (index, entry) in kustomization.generator_entries().enumerate() {
         let files = contents(reader, index, loader)?;
-        let entry = Entry {
-            entry,
-            file: reader.file,
+        let file = reader.file;
+        let inputs = Entry { entry, file }.with(&files);
+        let node = if index < kustomization.config_maps.len() {
+            generated(&inputs, &shared).map_err(|error| refused(reader, index, &error, loader))?
+        } else {
+            let secret_type = entry.secret_type.as_ref().map(|it| text(it, file));
+            generate_secret(&inputs, &shared, secret_type.as_ref()).map_err(|site| {
+                Issue::of_author(
+                    Feature::RenderFailed,
+                    location(loader.path(site.file).unwrap_or(&reader.path), loader.line_of(site), None),
+                    "a Secret cannot be generated: an input is not of the form key=value, or its key is invalid or repeated",
+                    "correct the input",
+                )
+            })?
         };
-        let node = generated(&entry.with(&files), &shared)
-            .map_err(|error| refused(reader, index, &error, loader))?;
         let origin = Origin {
-            file: reader.file,
+            file,
             index: offset(index),
             item: None,
             generated: true,
         };
-        objects.push(Object::new(node, origin, entry.entry.line));
+        let mut object = Object::new(node, origin, entry.line);
+        object.needs_hash = !(entry.options.disable_name_suffix_hash
+            || kustomization.generator_options.disable_name_suffix_hash);
+        objects.push((object, entry.behavior));
     }
     Ok(objects)
+}
+
+/// Merges a generated object into an existing one, or replaces that. Its identity and history stay.
+pub(crate) fn absorb(old: &mut Object, new: Object, behavior: Behavior) {
+    let mut node = new.node;
+    if let (Some(metadata), Some(before)) = (node.get_mut("metadata"), old.node.get("metadata")) {
+        inherit(metadata, before, "labels");
+        inherit(metadata, before, "annotations");
+        for key in ["name", "namespace"] {
+            let (Some(fields), value) = (metadata.fields_mut(), before.get(key)) else {
+                continue;
+            };
+            match value.filter(|value| value.as_str().is_some_and(|text| !text.is_empty())) {
+                Some(value) => fields.insert(key.to_owned(), value.clone()),
+                None => fields.remove(key),
+            };
+        }
+    }
+    if behavior == Behavior::Merge {
+        inherit(&mut node, &old.node, "data");
+        inherit(&mut node, &old.node, "binaryData");
+    }
+    old.node = node;
+    (old.origin, old.line) = (new.origin, new.line);
+    old.needs_hash &= new.needs_hash;
+    old.is_merged = true;
+    old.ties.clear();
+}
+
+/// Adds the keys of a mapping that the new object lacks, as strings. An empty mapping is dropped.
+fn inherit(new: &mut Node, old: &Node, key: &str) {
+    let Some(fields) = new.fields_mut() else {
+        return;
+    };
+    let mut map = fields
+        .remove(key)
+        .unwrap_or_else(|| Node::mapping(Supplier::Synthesised));
+    let Some(pairs) = map.fields_mut() else {
+        return;
+    };
+    for (name, value) in old.get(key).and_then(Node::fields).into_iter().flatten() {
+        pairs.entry(name.clone()).or_insert_with(|| Node {
+            supplier: value.supplier.clone(),
+            content: Content::Scalar(value.text().unwrap_or_default().into()),
+        });
+    }
+    if !pairs.is_empty() {
+        fields.insert(key.to_owned(), map);
+    }
 }
 
 /// The files that an entry reads, with their content.

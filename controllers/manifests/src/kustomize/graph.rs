@@ -14,9 +14,13 @@ use super::issue::{Feature, Issue, location};
 use super::load::Loader;
 use super::manifest::Manifests;
 use super::node::FileId;
-use super::parse::{FILE_NAMES, Kustomization, Located, PatchEntry, PatchField};
+use super::opaque::OpaqueInput;
+use super::parse::{
+    FILE_NAMES, Kustomization, Located, PatchEntry, PatchField, Replacement, Transformer,
+};
 use super::path::spell;
 use super::survey::Survey;
+use super::tables::Tables;
 
 /// Kustomizations and the files and folders that they reference.
 #[derive(Debug, Clone, Default)]
@@ -45,11 +49,22 @@ pub struct Reader {
     pub(crate) lacks_resource: bool,
     /// The files that its generators read, one generator after the other.
     pub generators: Vec<Generator>,
+    /// The tables of its `configurations:`.
+    pub(crate) configurations: Vec<Tables>,
+    /// Its replacements, with those of files.
+    pub(crate) replacements: Vec<Replacement>,
+    /// The steps of its `transformers:`, each with its file. Their patches are the last of `patches`, and their
+    /// replacements are inline.
+    pub(crate) transformers: Vec<(FileId, Transformer)>,
+    /// The files of its configurations, replacements, transformers and generator plugins.
+    pub(crate) settings: Vec<RepoPath>,
+    /// Its inputs that are not rendered.
+    pub(crate) opaque: Vec<OpaqueInput>,
     pub(crate) file: FileId,
     pub(crate) issues: Vec<Issue>,
 }
 
-/// The files that an entry of `configMapGenerator:` reads.
+/// The files that an entry of `configMapGenerator:` or `secretGenerator:` reads.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Generator {
     /// Its `envs:`, in their order.
@@ -377,7 +392,18 @@ impl Reader {
         let patches = self.patch_files();
         let generators = self.generators.iter();
         let inputs = generators.flat_map(|it| it.envs.iter().chain(&it.files));
-        resources.chain(patches).chain(inputs)
+        resources.chain(patches).chain(inputs).chain(&self.settings)
+    }
+
+    /// Whether a file holds a value of one of its generated Secrets.
+    pub(crate) fn keeps_secret_in(&self, path: &RepoPath) -> bool {
+        let mut entries = self.kustomization.secrets.iter();
+        let mut inputs = self
+            .generators
+            .iter()
+            .skip(self.kustomization.config_maps.len());
+        (self.path == *path && entries.any(|entry| !entry.literals.is_empty()))
+            || inputs.any(|it| it.envs.contains(path) || it.files.contains(path))
     }
 
     /// Returns the files of its patches.

@@ -1,5 +1,6 @@
 //! The `images:` transformer.
 
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -25,13 +26,70 @@ const FIELDS: [&str; 6] = [
     "spec/template/spec/volumes[]/image/reference",
 ];
 
+pub(crate) fn builtin() -> Vec<FieldSpec> {
+    FIELDS.map(|path| FieldSpec::made("", "", "", path)).into()
+}
+
+/// The entries of a kustomization, indexed so that an object meets only those that may match it.
+pub(crate) struct Entries<'e> {
+    entries: &'e [ImageEntry],
+    /// Positions of the entries with a plain name, by that name. A dot in it matches any byte.
+    plain: HashMap<&'e [u8], Vec<usize>>,
+    /// The positions of the dots in those names, by the length of the name.
+    dots: HashMap<usize, BTreeSet<Vec<usize>>>,
+    /// Positions of the other entries.
+    patterns: Vec<usize>,
+}
+
+impl<'e> Entries<'e> {
+    pub(crate) fn new(entries: &'e [ImageEntry]) -> Self {
+        let mut index = Self {
+            entries,
+            plain: HashMap::new(),
+            dots: HashMap::new(),
+            patterns: Vec::new(),
+        };
+        for (at, entry) in entries.iter().enumerate() {
+            let Some(name) = entry.matches.plain() else {
+                index.patterns.push(at);
+                continue;
+            };
+            let dots = (0..name.len()).filter(|at| name[*at] == b'.');
+            index
+                .dots
+                .entry(name.len())
+                .or_default()
+                .insert(dots.collect());
+            index.plain.entry(name).or_default().push(at);
+        }
+        index
+    }
+
+    /// Returns the first position, from one on, of an entry that may match a reference.
+    fn next(&self, reference: &str, from: usize) -> Option<usize> {
+        let first = |positions: &[usize]| positions.iter().copied().find(|at| *at >= from);
+        let mut found = first(&self.patterns);
+        let ends = reference.match_indices([':', '@']).map(|(at, _)| at);
+        for end in ends.chain([reference.len()]) {
+            for dots in self.dots.get(&end).into_iter().flatten() {
+                let mut name = reference.as_bytes()[..end].to_vec();
+                dots.iter().for_each(|at| name[*at] = b'.');
+                let named = self.plain.get(&name[..]).and_then(|named| first(named));
+                found = found.into_iter().chain(named).min();
+            }
+        }
+        found
+    }
+}
+
 /// Applies the entries to every matching image reference of an object.
 pub(crate) fn rename(
     object: &mut Object,
-    entries: &[ImageEntry],
+    fields: &[FieldSpec],
+    entries: &Entries<'_>,
     file: FileId,
 ) -> Result<(), WrongShape> {
-    if entries.is_empty() || object.kind() == "CustomResourceDefinition" {
+    if entries.entries.is_empty() || object.kind() == "CustomResourceDefinition" {
         return Ok(());
     }
     // A field that both rules match is transformed twice, which matters if the new name includes a tag.
@@ -42,24 +100,24 @@ pub(crate) fn rename(
         places.push(trail.way());
         Ok(())
     };
-    for path in FIELDS {
-        let field = FieldSpec {
-            group: "",
-            version: "",
-            kind: "",
-            path,
-            create: false,
-        };
-        field.walk(&mut object.node, &Make::Nothing, &mut visit)?;
-    }
-    for entry in entries {
-        for place in &places {
-            if let Some(node) = node_at(&mut object.node, place) {
-                apply(node, place, entry, file)?;
-            }
+    for field in fields {
+        if field.is_for(object.type_of()) {
+            field.walk(&mut object.node, &Make::Nothing, &mut visit)?;
         }
     }
-    Ok(())
+    let mut from = 0;
+    loop {
+        let next = |place: &Way| entries.next(node_at(&mut object.node, place)?.as_str()?, from);
+        let Some(at) = places.iter().filter_map(next).min() else {
+            return Ok(());
+        };
+        for place in &places {
+            if let Some(node) = node_at(&mut object.node, place) {
+                apply(node, place, &entries.entries[at], file)?;
+            }
+        }
+        from = at + 1;
+    }
 }
 
 /// Says whether entries reach a value, by the keys on the way to it; items of lists are `[]`.

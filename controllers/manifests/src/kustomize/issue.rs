@@ -20,11 +20,11 @@ pub enum Feature {
     RenderFailed,
     /// An inline patch whose text is escaped or folded.
     PatchesInline,
-    /// A JSON 6902 patch that renames an object.
+    /// A JSON 6902 patch that changes the type of an object.
     PatchesJson6902,
-    /// A generator whose result has a hash in its name, or that changes another object.
+    /// A generator with an unknown behavior.
     ConfigMapGenerator,
-    /// A reference that leads out of the repository.
+    /// A remote directory.
     RemoteBase,
     /// Another field, by its own key.
     Field(&'static str),

@@ -6,10 +6,12 @@
 //!
 //! Reading order: [`node`] (rendered values) and `object`; `issue`; [`parse`] (kustomization files); `path`, `cache`,
 //! `load`, `overlay`, `graph` and `survey` (loading and references); `manifest`, `scalar`, `folded` and `read` (parsing
-//! manifests); `build` (the order of steps) and what it calls: `generate` with [`generator`], `patches` with [`merge`],
-//! `namespace`, `labels`, `annotations`, `replicas`, `images`, `references` and `referrers`; [`supplier`] (the line
-//! that supplies a value); [`mod@change`] (editing inputs); [`register`] (listing files), [`remove`] (deleting
-//! generated and inherited objects) and `layout` (which kustomization receives new documents).
+//! manifests); `settings` and `tables` (what configures a build); `build` and `transform` (the order of steps) and what
+//! they call: `generate` with [`generator`], `patches` with [`merge`], `namespace`, `names`, `labels`, `annotations`,
+//! `replicas`, `images`, `replacements`, `references` and `vars`; `derived` (computed values) and `opaque` (inputs that
+//! are not rendered); [`supplier`] (the line that supplies a value); [`mod@change`] (editing inputs) with
+//! `written_names`; [`register`] (listing files), [`remove`] (deleting generated and inherited objects) and `layout`
+//! (which kustomization receives new documents).
 
 pub mod change;
 pub mod generator;
@@ -19,6 +21,8 @@ pub mod node;
 mod annotations;
 mod build;
 mod cache;
+mod derived;
+mod field_path;
 mod field_spec;
 mod folded;
 mod generate;
@@ -31,8 +35,10 @@ mod layout;
 mod lines;
 mod load;
 mod manifest;
+mod names;
 mod namespace;
 mod object;
+mod opaque;
 mod operations;
 mod options;
 pub(crate) mod overlay;
@@ -45,29 +51,41 @@ mod references;
 mod referrers;
 pub mod register;
 pub mod remove;
+mod replacements;
 mod replicas;
 mod scalar;
 mod selector;
+mod settings;
 pub mod supplier;
 mod survey;
+mod tables;
 #[cfg(test)]
 mod tests;
+mod transform;
+mod vars;
+mod written_names;
 
+use std::borrow::Cow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use model::{Actor, FileTree, FolderPath, RepoPath};
 
 pub(crate) use build::TAKEN_OUT;
 pub use cache::Cache;
+pub(crate) use derived::scalar_text;
 pub use graph::{
     Generator, Graph, PatchFile, Reader, Resource, graph, graph_of, graph_with, readers_of,
 };
 pub use issue::{BuildError, Feature, Issue};
 pub use layout::{Layout, LayoutMode, RenderRoot, layout};
 pub use load::Reads;
+pub(crate) use names::{HASH_LENGTH, is_hash, stem_of};
 pub use object::{Home, Id, Origin};
+pub use opaque::{OpaqueInput, OpaqueKind, Unrendered};
 pub use options::{PatchMode, WriteOptions};
 pub(crate) use parse::FILE_NAMES;
+pub(crate) use written_names::Affixes;
 
 use crate::folder::Position;
 use build::Builder;
@@ -85,6 +103,9 @@ pub struct Render {
     pub objects: Vec<Rendered>,
     /// The paths that the build accessed.
     pub reads: Reads,
+    /// The inputs whose objects are missing from `objects`.
+    pub unrendered: Unrendered,
+    tables: Arc<tables::Tables>,
 }
 
 /// An object of a render.
@@ -94,10 +115,20 @@ pub struct Rendered {
     pub origin: Origin,
     /// Its content.
     pub node: Node,
-    /// Its id before each namespace change, oldest first.
+    /// Its id before each change of name or namespace, oldest first.
     pub previous: Vec<Id>,
     /// The current id.
     pub id: Id,
+    /// Its name without the content hash, if it has one.
+    pub stem: Option<String>,
+    /// The objects that refer to it by its hashed name.
+    pub(crate) referrers: Vec<Id>,
+    /// Whether a generator merged into it or replaced it.
+    pub(crate) is_merged: bool,
+    /// How many previous ids it had when the root's patches began.
+    before_patches: usize,
+    /// Its content with references as they are written, if that differs.
+    unreferenced: Option<Node>,
 }
 
 impl Render {
@@ -122,6 +153,44 @@ impl Rendered {
             Some(namespace) => format!("{} {namespace}/{}", self.id.kind, self.id.name),
             None => format!("{} {}", self.id.kind, self.id.name),
         }
+    }
+
+    /// Returns its content with references as they are written.
+    pub(crate) fn written(&self) -> &Node {
+        self.unreferenced.as_ref().unwrap_or(&self.node)
+    }
+
+    /// Returns its id without the content hash, which an edit does not change.
+    pub(crate) fn stable_id(&self) -> Cow<'_, Id> {
+        match &self.stem {
+            Some(stem) => Cow::Owned(Id {
+                name: stem.clone(),
+                ..self.id.clone()
+            }),
+            None => Cow::Borrowed(&self.id),
+        }
+    }
+
+    /// Whether it has a value, apart from content hashes and what is not known.
+    pub(crate) fn agrees_with(&self, value: &serde_json::Value) -> bool {
+        let own = self.node.to_value();
+        crate::yaml::same(&own, value) || {
+            let mut value = value.clone();
+            crate::fidelity::keep_derived(&self.node, &mut value);
+            crate::yaml::same(&own, &value)
+        }
+    }
+
+    /// Whether it is as in an earlier build, apart from content hashes.
+    pub(crate) fn is_unchanged_since(&self, before: &Self) -> bool {
+        self.node.says_as(&before.node)
+            || (self.node.has_piece(&node::PieceSource::Hash)
+                && self.agrees_with(&before.node.to_value()))
+    }
+
+    /// Whether `secretGenerator` makes it.
+    pub(crate) fn is_generated_secret(&self) -> bool {
+        self.origin.generated && self.id.kind == "Secret"
     }
 
     /// Returns its original id, from its document or generator.
@@ -176,17 +245,22 @@ fn build_unguarded(
         return Err(BuildError::Refused(issues));
     }
     let built = Builder::new(&mut loader, &graph, root).build();
-    let objects = built.map_err(|error| match error {
+    let built = built.map_err(|error| match error {
         BuildError::Refused(issues) => {
             let issues = issues.into_iter();
             BuildError::Refused(issues.map(|issue| spelled(issue, root)).collect())
         }
         BuildError::Unreadable(_) => error,
     })?;
-    let objects = objects.into_iter().map(|object| Rendered {
+    let objects = built.objects.into_iter().map(|object| Rendered {
         origin: object.origin,
         id: object.id(),
         previous: object.previous,
+        stem: object.stem,
+        referrers: object.referrers,
+        is_merged: object.is_merged,
+        before_patches: object.before_patches,
+        unreferenced: written_names::unreferenced(&object.node),
         node: object.node,
     });
     let objects = objects.collect();
@@ -195,6 +269,8 @@ fn build_unguarded(
         files,
         objects,
         reads,
+        unrendered: built.unrendered,
+        tables: built.tables,
     })
 }
 

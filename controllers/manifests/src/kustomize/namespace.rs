@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
-use super::field_spec::{FieldSpec, Make, WrongShape};
+use super::field_spec::{FieldSpec, Make, WrongShape, walk};
 use super::node::{Content, Node, Supplier};
 use super::object::{Object, Step, Trail};
+use super::tables::NAME;
 
 /// The kinds that kustomize 5.8.1 knows to be cluster-scoped. The list is frozen at that release: newer cluster-scoped
 /// kinds wrongly get a namespace.
@@ -68,42 +69,30 @@ pub(crate) fn is_cluster_scoped(api_version: &str, kind: &str) -> bool {
     CLUSTER_SCOPED.iter().any(is_this)
 }
 
-const OWN: FieldSpec = FieldSpec {
-    group: "",
-    version: "",
-    kind: "",
-    path: "metadata/namespace",
-    create: true,
-};
+const OWN: &str = "metadata/namespace";
 
 /// The other fields that hold the namespace. An object of the kind Namespace is renamed.
-const FIELDS: [FieldSpec; 3] = [
-    FieldSpec {
-        group: "",
-        version: "v1",
-        kind: "Namespace",
-        path: "metadata/name",
-        create: true,
-    },
-    FieldSpec {
-        group: "apiregistration.k8s.io",
-        version: "",
-        kind: "APIService",
-        path: "spec/service/namespace",
-        create: true,
-    },
-    FieldSpec {
-        group: "apiextensions.k8s.io",
-        version: "",
-        kind: "CustomResourceDefinition",
-        path: "spec/conversion/webhook/clientConfig/service/namespace",
-        create: false,
-    },
-];
+pub(crate) fn builtin() -> Vec<FieldSpec> {
+    vec![
+        FieldSpec::made("", "", "Namespace", NAME),
+        FieldSpec::made(
+            "apiregistration.k8s.io",
+            "",
+            "APIService",
+            "spec/service/namespace",
+        ),
+        FieldSpec::found(
+            "apiextensions.k8s.io",
+            "CustomResourceDefinition",
+            "spec/conversion/webhook/clientConfig/service/namespace",
+        ),
+    ]
+}
 
 /// Sets the namespace of an object and records its previous id.
 pub(crate) fn relocate(
     object: &mut Object,
+    fields: &[FieldSpec],
     namespace: &str,
     supplier: &Supplier,
 ) -> Result<(), WrongShape> {
@@ -117,14 +106,20 @@ pub(crate) fn relocate(
     };
     let make = Make::Scalar(supplier);
     if !object.is_cluster_scoped() {
-        OWN.walk(&mut object.node, &make, &mut visit)?;
+        walk(&mut object.node, OWN, &make, &mut visit)?;
     }
-    if matches!(object.kind(), "RoleBinding" | "ClusterRoleBinding") {
+    let is_binding = matches!(object.kind(), "RoleBinding" | "ClusterRoleBinding");
+    if is_binding {
         subjects(&mut object.node, namespace, supplier)?;
     }
-    for field in &FIELDS {
-        let is_core = field.kind != "Namespace" || object.api_version() == "v1";
-        if is_core && field.is_for(object.type_of()) {
+    for field in fields {
+        let is_skipped = match field.path.as_str() {
+            OWN => true,
+            NAME => object.api_version() != "v1",
+            "subjects" | "subjects/namespace" => is_binding && !field.of.kind.is_empty(),
+            _ => false,
+        };
+        if !is_skipped && field.is_for(object.type_of()) {
             field.walk(&mut object.node, &make, &mut visit)?;
         }
     }

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+pub use super::derived::{Alias, Derivation, Derived, Input, Piece, PieceSource};
+
 /// Index of a file among those that a render read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileId(pub u32);
@@ -42,8 +44,20 @@ pub enum Supplier {
     Content(FileId),
     /// Another field of a generator's entry, as its name.
     Entry(Site),
+    /// Computed from other values.
+    Derived(Arc<Derived>),
     /// Added by kustomize itself.
     Synthesised,
+}
+
+impl Supplier {
+    /// Returns the supplier of what stood in this place before any value was derived for it.
+    pub(crate) fn underlying(&self) -> &Self {
+        match self {
+            Self::Derived(derived) => derived.over.underlying(),
+            _ => self,
+        }
+    }
 }
 
 /// The suppliers of the parts of an image reference.
@@ -101,6 +115,43 @@ impl Node {
             supplier,
             content: Content::Mapping(BTreeMap::new()),
         }
+    }
+
+    /// Converts a plain value, all of which has one supplier.
+    pub(crate) fn from_value(value: Value, supplier: &Supplier) -> Self {
+        let convert = |value| Self::from_value(value, supplier);
+        let content = match value {
+            Value::Array(items) => Content::Sequence(items.into_iter().map(convert).collect()),
+            Value::Object(map) => {
+                let fields = map.into_iter().map(|(key, value)| (key, convert(value)));
+                Content::Mapping(fields.collect())
+            }
+            scalar => Content::Scalar(scalar),
+        };
+        Self {
+            supplier: supplier.clone(),
+            content,
+        }
+    }
+
+    /// Whether this value, or one below it, meets a condition.
+    pub(crate) fn any(&self, is_this: &impl Fn(&Self) -> bool) -> bool {
+        is_this(self)
+            || match &self.content {
+                Content::Scalar(_) => false,
+                Content::Sequence(items) => items.iter().any(|item| item.any(is_this)),
+                Content::Mapping(fields) => fields.values().any(|value| value.any(is_this)),
+            }
+    }
+
+    /// Calls `visit` with every value below this one, and then with this one.
+    pub(crate) fn each_mut(&mut self, visit: &mut impl FnMut(&mut Self)) {
+        match &mut self.content {
+            Content::Scalar(_) => {}
+            Content::Sequence(items) => items.iter_mut().for_each(|item| item.each_mut(visit)),
+            Content::Mapping(fields) => fields.values_mut().for_each(|it| it.each_mut(visit)),
+        }
+        visit(self);
     }
 
     /// Says whether the value is null.

@@ -32,22 +32,18 @@ impl Id {
             namespace,
         }
     }
-}
 
-impl Id {
+    pub(crate) fn type_of(&self) -> TypeOf<'_> {
+        TypeOf {
+            group: &self.group,
+            version: &self.version,
+            kind: &self.kind,
+        }
+    }
+
     /// Whether two ids are equal apart from the namespace.
     pub(crate) fn is_alike(&self, other: &Self) -> bool {
-        let name = |id: &Self| {
-            let Self {
-                group,
-                version,
-                kind,
-                name,
-                namespace: _,
-            } = id.clone();
-            (group, version, kind, name)
-        };
-        name(self) == name(other)
+        self.name == other.name && self.type_of() == other.type_of()
     }
 }
 
@@ -96,7 +92,7 @@ impl Home {
 pub struct Origin {
     /// The file: of the document, or the kustomization of a generator's entry.
     pub file: FileId,
-    /// The position of the document in the file, or of the entry in `configMapGenerator:`.
+    /// The position of the document in the file, or of the entry in `configMapGenerator:` and then `secretGenerator:`.
     pub index: u32,
     /// The position of the item, if the document is a `List`.
     pub item: Option<u32>,
@@ -122,8 +118,23 @@ pub(crate) struct Object {
     pub(crate) origin: Origin,
     /// The line where its document or entry starts.
     pub(crate) line: u32,
-    /// Its id before each namespace change, oldest first.
+    /// Its id before each change of name or namespace, oldest first.
     pub(crate) previous: Vec<Id>,
+    /// How many of these it had when the patches of the latest kustomization began.
+    pub(crate) before_patches: usize,
+    /// What was added to its name, innermost first.
+    pub(crate) prefixes: Vec<String>,
+    pub(crate) suffixes: Vec<String>,
+    /// Whether its name gets a content hash at the end of the build.
+    pub(crate) needs_hash: bool,
+    /// Its name without that hash, once it has one.
+    pub(crate) stem: Option<String>,
+    /// The objects that refer to it by its hashed name.
+    pub(crate) referrers: Vec<Id>,
+    /// Whether a generator merged into it or replaced it.
+    pub(crate) is_merged: bool,
+    /// The vars that take their value from it.
+    pub(crate) vars: Vec<String>,
     /// Fields that change together from now on, because kustomize wrote one value to all of them.
     pub(crate) ties: Vec<Vec<Way>>,
 }
@@ -185,6 +196,14 @@ impl Object {
             origin,
             line,
             previous: Vec::new(),
+            before_patches: 0,
+            prefixes: Vec::new(),
+            suffixes: Vec::new(),
+            needs_hash: false,
+            stem: None,
+            referrers: Vec::new(),
+            is_merged: false,
+            vars: Vec::new(),
             ties: Vec::new(),
         }
     }

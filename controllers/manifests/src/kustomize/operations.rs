@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-
 use super::node::{Content, Node, Supplier};
 use super::object::Object;
 use crate::yaml::{self, Kind};
@@ -124,6 +122,14 @@ impl Operation {
         Ok(Self { line, path, action })
     }
 
+    /// Returns the value that it writes, if any.
+    pub(crate) fn value(&self) -> Option<&Node> {
+        match &self.action {
+            Action::Add(value) | Action::Replace(value) => Some(value),
+            Action::Remove | Action::Test(_) | Action::Move(_) | Action::Copy(_) => None,
+        }
+    }
+
     fn apply(&self, root: &mut Node, copied: &mut usize) -> Option<()> {
         let path = &self.path;
         match &self.action {
@@ -180,32 +186,11 @@ fn convert(node: &yaml::Node, supplier: &dyn Fn(usize) -> Supplier) -> Node {
             Content::Mapping(fields.collect())
         }
         Kind::Mapping { .. } | Kind::Scalar { .. } | Kind::Alias { .. } => {
-            return from_value(node.to_value(), &supplier(node.start));
+            return Node::from_value(node.to_value(), &supplier(node.start));
         }
     };
     Node {
         supplier: supplier(node.start),
-        content,
-    }
-}
-
-fn from_value(value: Value, supplier: &Supplier) -> Node {
-    let content = match value {
-        Value::Array(items) => Content::Sequence(
-            items
-                .into_iter()
-                .map(|item| from_value(item, supplier))
-                .collect(),
-        ),
-        Value::Object(map) => Content::Mapping(
-            map.into_iter()
-                .map(|(key, value)| (key, from_value(value, supplier)))
-                .collect(),
-        ),
-        scalar => Content::Scalar(scalar),
-    };
-    Node {
-        supplier: supplier.clone(),
         content,
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The settings of `spec.kustomize`.
+/// The settings of `spec.kustomize`, and `spec.substitutions`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct WriteOptions {
@@ -10,6 +10,8 @@ pub struct WriteOptions {
     pub patches: PatchMode,
     /// Whether a file is written although several builds outside the folder change with it.
     pub edit_shared_files: bool,
+    /// Whether a value with `${…}` tokens counts as unchanged while the live value matches its literal parts.
+    pub keep_substitutions: bool,
 }
 
 /// Whether live changes may edit or create patches.

@@ -5,12 +5,35 @@
 use serde_json::Value;
 
 use super::field_spec::{FieldSpec, Make, WrongShape, node_at};
-use super::node::{Content, Node, Supplier};
+use super::node::{Content, FileId, Node, Site, Supplier};
 use super::object::{Object, Trail, Way};
-use super::parse::Located;
+use super::parse::{Located, Pairs};
 
-/// Sets a key to a text at every field that the tables name for an object.
-pub(crate) fn set(
+/// Sets labels or annotations at those of some fields that an object's type has.
+pub(crate) fn set_all(
+    object: &mut Object,
+    fields: &[FieldSpec],
+    (pairs, file): (&Pairs, FileId),
+    supplier: fn(Site) -> Supplier,
+) -> Result<(), WrongShape> {
+    if pairs.is_empty() {
+        return Ok(());
+    }
+    let what = object.type_of();
+    let fields: Vec<&FieldSpec> = fields.iter().filter(|field| field.is_for(what)).collect();
+    for (key, text) in pairs {
+        set(
+            object,
+            &fields,
+            key,
+            text,
+            &supplier(Site { file, at: text.at }),
+        )?;
+    }
+    Ok(())
+}
+
+fn set(
     object: &mut Object,
     fields: &[&FieldSpec],
     key: &str,

@@ -14,27 +14,48 @@ use super::manifest::Manifest;
 use super::merge::{GroupVersionKind, MergeError, Merged, Texts, merge};
 use super::node::{Content, Node, Supplier};
 use super::object::{Id, Object, Step, Way};
+use super::opaque::Unrendered;
+use super::operations::Operation;
 use super::parse::{Expression, PatchField, Target};
+use super::selector::Selector;
 use super::{operations, pairs};
 
-/// Patches some objects, one file after the other.
+/// Patches some objects, one file after the other. `open` is given if there are objects that are not rendered.
 pub(crate) fn patch(
     objects: Vec<Object>,
-    patches: &[PatchFile],
+    patches: &[&PatchFile],
     loader: &Loader<'_>,
+    mut open: Option<&mut Unrendered>,
 ) -> Result<Vec<Object>, Box<Issue>> {
     if patches.is_empty() {
         return Ok(objects);
     }
     let mut objects: Vec<Option<Object>> = objects.into_iter().map(Some).collect();
-    let known = Known::of(&objects);
-    for patch in patches.iter().filter(|patch| !patch.is_late()) {
+    let mut known = None;
+    for patch in patches {
+        if let (Some(open), Some(target)) = (&mut open, &patch.entry.target)
+            && !target.is_exact()
+        {
+            let merged = patch.manifests.list.iter().map(|manifest| &manifest.node);
+            let written = patch
+                .manifests
+                .operations
+                .iter()
+                .filter_map(Operation::value);
+            let values = merged.chain(written).map(Node::to_value).collect();
+            open.expose("a patch whose target has no exact kind and name", values);
+        }
         match &patch.entry.target {
             Some(_) if !patch.manifests.operations.is_empty() => {
-                apply_operations(objects.iter_mut().flatten(), patch)?;
+                if apply_operations(objects.iter_mut().flatten(), patch)? {
+                    known = None;
+                }
             }
             Some(target) => with_target(&mut objects, patch, target, loader)?,
-            None => by_identity(&mut objects, &known, patch, loader)?,
+            None => {
+                let known = known.get_or_insert_with(|| Known::of(&objects));
+                by_identity(&mut objects, known, patch, loader, open.as_deref_mut())?;
+            }
         }
     }
     Ok(objects.into_iter().flatten().collect())
@@ -65,6 +86,7 @@ fn by_identity(
     known: &Known,
     patch: &PatchFile,
     loader: &Loader<'_>,
+    mut open: Option<&mut Unrendered>,
 ) -> Result<(), Box<Issue>> {
     let mut has_deleted = false;
     let is_legacy = patch.entry.field == PatchField::StrategicMerge;
@@ -80,7 +102,12 @@ fn by_identity(
         let id = Id::of(&manifest.node);
         let named = known.0.get(&id).map_or(&[][..], Vec::as_slice);
         let mut present = named.iter().filter(|index| objects[**index].is_some());
-        let (Some(index), None) = (present.next(), present.next()) else {
+        let found = (present.next(), present.next());
+        if let (None, Some(open)) = (found.0, &mut open) {
+            open.assumed += 1;
+            continue;
+        }
+        let (Some(index), None) = found else {
             let title = format!("{} {}", id.kind, id.name);
             return Err(refused(
                 &patch.path,
@@ -146,27 +173,70 @@ fn of_version<'p>(patch: &'p Node, object: &Option<Object>) -> Cow<'p, Node> {
     Cow::Owned(patch)
 }
 
+fn is_match(expression: &Option<Expression>, text: &str) -> bool {
+    expression
+        .as_ref()
+        .is_none_or(|expression| expression.is_match(text))
+}
+
 impl Target {
+    /// Whether a patch applies to an object, by its first or current name and namespace.
     fn selects(&self, object: &Object) -> bool {
-        let is_match = |expression: &Option<Expression>, text: &str| {
-            expression
-                .as_ref()
-                .is_none_or(|expression| expression.is_match(text))
-        };
-        let (group, version) = object.group_version();
-        let (name, home) = (object.name(), object.home());
         let first = object.previous.first();
-        let (first_name, first_home) = first.map_or((name, home), |first| {
-            (first.name.as_str(), first.namespace.as_str())
-        });
+        (is_match(&self.name, object.name())
+            || first.is_some_and(|first| is_match(&self.name, &first.name)))
+            && self.has_type_of(object)
+            && (is_match(&self.namespace, object.home())
+                || first.is_some_and(|first| is_match(&self.namespace, first.namespace.as_str())))
+            && self.has_labels_of(object)
+    }
+
+    fn has_type_of(&self, object: &Object) -> bool {
+        let what = object.type_of();
+        is_match(&self.kind, what.kind)
+            && is_match(&self.group, what.group)
+            && is_match(&self.version, what.version)
+    }
+
+    /// Whether it matches an id that an object has or had, as a replacement matches it.
+    pub(crate) fn has_any_id_of(&self, object: &Object) -> bool {
+        let previous = object
+            .previous
+            .iter()
+            .map(|id| (id.name.as_str(), id.namespace.as_str()));
+        let mut ids = previous.chain([(object.name(), object.namespace())]);
+        self.has_type_of(object)
+            && ids.any(|(name, namespace)| {
+                is_match(&self.name, name) && is_match(&self.namespace, namespace)
+            })
+    }
+
+    /// Whether its selectors match the labels and annotations of an object.
+    pub(crate) fn has_labels_of(&self, object: &Object) -> bool {
         let pairs = |key: &str| object.metadata(key).and_then(Node::fields);
-        is_match(&self.kind, object.kind())
-            && is_match(&self.group, group)
-            && is_match(&self.version, version)
-            && (is_match(&self.name, first_name) || is_match(&self.name, name))
-            && (is_match(&self.namespace, first_home) || is_match(&self.namespace, home))
-            && self.labels.is_match(pairs("labels"))
-            && self.annotations.is_match(pairs("annotations"))
+        self.labels.is_match(pairs("labels")) && self.annotations.is_match(pairs("annotations"))
+    }
+
+    pub(crate) fn has_id(&self) -> bool {
+        let parts = [
+            &self.group,
+            &self.version,
+            &self.kind,
+            &self.name,
+            &self.namespace,
+        ];
+        parts.iter().any(|part| part.is_some())
+    }
+
+    pub(crate) fn has_selector(&self) -> bool {
+        self.labels != Selector::default() || self.annotations != Selector::default()
+    }
+
+    /// Whether it spells out a kind and a name.
+    fn is_exact(&self) -> bool {
+        [&self.kind, &self.name]
+            .iter()
+            .all(|part| part.as_ref().is_some_and(Expression::is_name))
     }
 }
 
@@ -180,6 +250,16 @@ fn apply(
 ) -> Result<(), Box<Issue>> {
     let Some(object) = slot else { return Ok(()) };
     let id = object.id();
+    if clears_annotations(node)
+        && (object.needs_hash || object.previous.iter().any(|it| it.name != id.name))
+    {
+        return Err(refused(
+            &patch.path,
+            manifest.line,
+            "the patch clears the annotations in which kustomize tracks a renamed or hashed object",
+            "set each annotation to null instead",
+        ));
+    }
     let kind = GroupVersionKind {
         group: id.group,
         version: id.version,
@@ -338,19 +418,30 @@ fn not_merged(
     )
 }
 
+/// Whether a strategic merge removes or replaces all annotations of its object.
+fn clears_annotations(patch: &Node) -> bool {
+    let replaces = |node: &Node| node.get("$patch").and_then(Node::as_str) == Some("replace");
+    let metadata = patch.get("metadata");
+    let annotations = metadata.and_then(|metadata| metadata.get("annotations"));
+    replaces(patch)
+        || metadata.is_some_and(replaces)
+        || annotations.is_some_and(|it| it.is_null() || it.get("$patch").is_some())
+}
+
 fn refused(path: &RepoPath, line: u32, message: &str, remedy: &str) -> Box<Issue> {
     let at = location(path, line, None);
     Issue::of_author(Feature::RenderFailed, at, message, remedy).into()
 }
 
-/// Applies a JSON 6902 patch to every object that its target selects.
-pub(crate) fn apply_operations<'o>(
+/// Applies a JSON 6902 patch to every object that its target selects. Returns whether that renamed or moved one.
+fn apply_operations<'o>(
     objects: impl Iterator<Item = &'o mut Object>,
     patch: &PatchFile,
-) -> Result<(), Box<Issue>> {
+) -> Result<bool, Box<Issue>> {
     let (Some(target), [first, ..]) = (&patch.entry.target, &patch.manifests.operations[..]) else {
-        return Ok(());
+        return Ok(false);
     };
+    let mut has_renamed = false;
     for object in objects.filter(|object| target.selects(object)) {
         let id = object.id();
         if !patch.is_late() {
@@ -366,19 +457,21 @@ pub(crate) fn apply_operations<'o>(
                 "correct its path, or the value that it tests",
             )
         })?;
-        if object.id() != id {
+        let now = object.id();
+        has_renamed |= now != id;
+        if now.type_of() != id.type_of() || now.name.is_empty() {
             return Err(Box::new(Issue {
                 actor: Actor::Nobody,
                 ..Issue::of_author(
                     Feature::PatchesJson6902,
                     location(&patch.path, first.line, None),
                     format!(
-                        "a patch that changes the name, namespace or type of {title} is not supported"
+                        "a patch that changes the type of {title}, or removes its name, is not supported"
                     ),
                     "change that in the object's own document",
                 )
             }));
         }
     }
-    Ok(())
+    Ok(has_renamed)
 }

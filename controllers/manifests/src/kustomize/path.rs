@@ -83,6 +83,21 @@ pub(crate) fn is_fetched(spelled: &str) -> bool {
         || has_user(spelled)
 }
 
+/// Says whether a URL names one file of manifests, as opposed to a directory of a repository.
+pub(crate) fn is_remote_file(spelled: &str) -> bool {
+    let Some(rest) = spelled
+        .strip_prefix("https://")
+        .or(spelled.strip_prefix("http://"))
+    else {
+        return false;
+    };
+    let path = rest.split('?').next().unwrap_or_default();
+    !path.contains("//")
+        && [".yaml", ".yml", ".json"]
+            .iter()
+            .any(|end| path.ends_with(end))
+}
+
 /// Says whether a path that leads to nothing was meant to be fetched.
 pub(crate) fn looks_fetched(spelled: &str) -> bool {
     let lower = spelled.to_ascii_lowercase();

@@ -1,139 +1,205 @@
-//! Validates the name reference fields that kustomize visits in every build.
-//!
-//! No supported feature changes their values. But kustomize fails if the path to one of them crosses a value of the
-//! wrong type, and so does this model.
+//! The fields in which kustomize 5.8.1 expects the name of another object.
 
-use serde_json::Value;
+use super::field_spec::{FieldSpec, Gvk};
 
-use super::field_spec::{Make, WrongShape, walk, walk_on};
-use super::node::{Content, Node};
-use super::object::{Object, Trail};
+const RBAC: &str = "rbac.authorization.k8s.io";
+const ADMISSION: &str = "admissionregistration.k8s.io";
+const TEMPLATE: &str = "spec/template/spec";
 
-/// Where the kinds with pods have them.
-const PODS: [(&str, &str); 8] = [
+/// The kinds that have pods, and where.
+pub(crate) const PODS: [(&str, &str); 6] = [
     ("Pod", "spec"),
-    ("PodTemplate", "template/spec"),
-    ("Deployment", "spec/template/spec"),
-    ("ReplicaSet", "spec/template/spec"),
-    ("DaemonSet", "spec/template/spec"),
-    ("StatefulSet", "spec/template/spec"),
-    ("Job", "spec/template/spec"),
+    ("Deployment", TEMPLATE),
+    ("DaemonSet", TEMPLATE),
+    ("StatefulSet", TEMPLATE),
+    ("Job", TEMPLATE),
     ("CronJob", "spec/jobTemplate/spec/template/spec"),
 ];
 
-/// What refers to ConfigMaps and Secrets in a pod.
-const IN_PODS: [&str; 13] = [
-    "containers/env/valueFrom/configMapKeyRef/name",
-    "containers/env/valueFrom/secretKeyRef/name",
-    "containers/envFrom/configMapRef/name",
-    "containers/envFrom/secretRef/name",
-    "imagePullSecrets/name",
-    "initContainers/env/valueFrom/configMapKeyRef/name",
-    "initContainers/env/valueFrom/secretKeyRef/name",
-    "initContainers/envFrom/configMapRef/name",
-    "initContainers/envFrom/secretRef/name",
-    "volumes/configMap/name",
-    "volumes/projected/sources/configMap/name",
-    "volumes/projected/sources/secret/name",
-    "volumes/secret/secretName",
-];
+/// The further kinds in whose pods ConfigMaps and Secrets are followed.
+const WITH_DATA: [(&str, &str); 2] = [("ReplicaSet", TEMPLATE), ("PodTemplate", "template/spec")];
+/// The further kinds in whose pods the other references are followed.
+const WITH_OTHERS: [(&str, &str); 1] = [("ReplicationController", TEMPLATE)];
 
-/// The kinds in whose pods kustomize looks for the other references.
-const RUNNERS: [(&str, &str); 7] = [
-    ("Pod", "spec"),
-    ("ReplicationController", "spec/template/spec"),
-    ("Deployment", "spec/template/spec"),
-    ("DaemonSet", "spec/template/spec"),
-    ("StatefulSet", "spec/template/spec"),
-    ("Job", "spec/template/spec"),
-    ("CronJob", "spec/jobTemplate/spec/template/spec"),
-];
-
-const IN_RUNNERS: [&str; 3] = [
-    "priorityClassName",
-    "serviceAccountName",
-    "volumes/persistentVolumeClaim/claimName",
-];
-
-/// The references of other kinds: group (nothing for every one), kind, path.
-const OTHERS: [(&str, &str, &str); 26] = [
-    ("", "ClusterRole", "rules/resourceNames"),
-    ("", "HorizontalPodAutoscaler", "spec/scaleTargetRef/name"),
-    ("", "Ingress", "spec/backend/serviceName"),
-    ("", "Ingress", "spec/defaultBackend/service/name"),
-    ("", "Ingress", "spec/rules/http/paths/backend/service/name"),
-    ("", "Ingress", "spec/rules/http/paths/backend/serviceName"),
-    ("", "Ingress", "spec/tls/secretName"),
-    ("", "Ingress", "spec/ingressClassName"),
-    ("", "Node", "spec/configSource/configMap"),
-    ("", "PersistentVolume", "spec/azureFile/secretName"),
-    ("", "PersistentVolume", "spec/storageClassName"),
-    ("", "PersistentVolumeClaim", "spec/storageClassName"),
-    ("", "PersistentVolumeClaim", "spec/volumeName"),
-    ("", "Role", "rules/resourceNames"),
-    ("", "ServiceAccount", "imagePullSecrets/name"),
-    (
-        "",
-        "StatefulSet",
-        "spec/volumeClaimTemplates/spec/storageClassName",
-    ),
-    ("", "StorageClass", "parameters/adminSecretName"),
-    ("", "StorageClass", "parameters/secretName"),
-    ("", "StorageClass", "parameters/secretRef"),
-    ("", "StorageClass", "parameters/userSecretName"),
-    (
-        "admissionregistration.k8s.io",
-        "ValidatingAdmissionPolicyBinding",
-        "spec/policyName",
-    ),
-    ("apiregistration.k8s.io", "APIService", "spec/service/name"),
-    ("apps", "StatefulSet", "spec/serviceName"),
-    (
-        "rbac.authorization.k8s.io",
-        "ClusterRoleBinding",
-        "roleRef/name",
-    ),
-    ("rbac.authorization.k8s.io", "RoleBinding", "roleRef/name"),
-    (
-        "serving.knative.dev",
-        "Service",
-        "spec/template/spec/containers/env/valueFrom/secretKeyRef/name",
-    ),
-];
-
-/// Checks that kustomize can look at all references of an object.
-pub(crate) fn check(object: &mut Object) -> Result<(), WrongShape> {
-    for (pods, below) in [(&PODS[..], &IN_PODS[..]), (&RUNNERS, &IN_RUNNERS)] {
-        if let Some((_, pod)) = pods.iter().find(|(kind, _)| *kind == object.kind()) {
-            let mut check_pod = |node: &mut Node, trail: Trail<'_>| {
-                let mut below = below.iter();
-                below.try_for_each(|path| {
-                    walk_on(node, path, trail, &Make::Nothing, &mut check_reference)
-                })
-            };
-            walk(&mut object.node, pod, &Make::Nothing, &mut check_pod)?;
-        }
-    }
-    let of_kind = OTHERS.iter().filter(|(_, kind, _)| *kind == object.kind());
-    let of_group =
-        of_kind.filter(|(group, ..)| group.is_empty() || *group == object.group_version().0);
-    let paths: Vec<&str> = of_group.map(|(.., path)| *path).collect();
-    let mut paths = paths.into_iter();
-    paths.try_for_each(|path| walk(&mut object.node, path, &Make::Nothing, &mut check_reference))
+/// Returns some fields of a pod, in each kind that has pods.
+pub(crate) fn in_pods(further: &[(&str, &str)], paths: &[&str]) -> Vec<FieldSpec> {
+    let of_kind = |(kind, pod): &(&str, &str)| -> Vec<FieldSpec> {
+        let paths = paths.iter();
+        paths
+            .map(|path| FieldSpec::found("", kind, &format!("{pod}/{path}")))
+            .collect()
+    };
+    PODS.iter().chain(further).flat_map(of_kind).collect()
 }
 
-fn check_reference(node: &mut Node, trail: Trail<'_>) -> Result<(), WrongShape> {
-    let is_reference = |node: &Node| match &node.content {
-        Content::Scalar(_) => true,
-        Content::Mapping(fields) => fields.contains_key("name"),
-        Content::Sequence(_) => false,
+/// Returns some fields of one kind.
+pub(crate) fn in_kind(group: &str, kind: &str, paths: &[&str]) -> Vec<FieldSpec> {
+    paths
+        .iter()
+        .map(|path| FieldSpec::found(group, kind, path))
+        .collect()
+}
+
+/// Returns, for each type, the fields that name an object of it.
+pub(crate) fn builtin() -> Vec<(Gvk, Vec<FieldSpec>)> {
+    let core = |kind| Gvk::new("", "v1", kind);
+    let binding = |path| {
+        [
+            in_kind(RBAC, "RoleBinding", &[path]),
+            in_kind(RBAC, "ClusterRoleBinding", &[path]),
+        ]
+        .concat()
     };
-    let is_list = matches!(&node.content, Content::Sequence(items) if items.iter().all(|item| {
-        matches!(item.content, Content::Scalar(Value::Null)) || is_reference(item)
+    let mut table = vec![
+        (core("ConfigMap"), config_maps()),
+        (core("Secret"), secrets()),
+        (core("Service"), services()),
+        (
+            Gvk::new(RBAC, "", "Role"),
+            in_kind(RBAC, "RoleBinding", &["roleRef/name"]),
+        ),
+        (Gvk::new(RBAC, "", "ClusterRole"), binding("roleRef/name")),
+        (
+            core("ServiceAccount"),
+            [
+                binding("subjects"),
+                in_pods(&WITH_OTHERS, &["serviceAccountName"]),
+            ]
+            .concat(),
+        ),
+        (
+            core("PersistentVolumeClaim"),
+            in_pods(&WITH_OTHERS, &["volumes/persistentVolumeClaim/claimName"]),
+        ),
+        (
+            core("PersistentVolume"),
+            [
+                in_kind("", "PersistentVolumeClaim", &["spec/volumeName"]),
+                in_kind("", "ClusterRole", &["rules/resourceNames"]),
+            ]
+            .concat(),
+        ),
+        (
+            Gvk::new("storage.k8s.io", "v1", "StorageClass"),
+            [
+                in_kind("", "PersistentVolume", &["spec/storageClassName"]),
+                in_kind("", "PersistentVolumeClaim", &["spec/storageClassName"]),
+                in_kind(
+                    "",
+                    "StatefulSet",
+                    &["spec/volumeClaimTemplates/spec/storageClassName"],
+                ),
+            ]
+            .concat(),
+        ),
+        (
+            Gvk::new("scheduling.k8s.io", "v1", "PriorityClass"),
+            in_pods(&WITH_OTHERS, &["priorityClassName"]),
+        ),
+        // Kustomize has the version in this group, so the field is visited and never changed.
+        (
+            Gvk::new("networking.k8s.io/v1", "v1", "IngressClass"),
+            in_kind("", "Ingress", &["spec/ingressClassName"]),
+        ),
+        (
+            Gvk::new(ADMISSION, "", "ValidatingAdmissionPolicy"),
+            in_kind(
+                ADMISSION,
+                "ValidatingAdmissionPolicyBinding",
+                &["spec/policyName"],
+            ),
+        ),
+    ];
+    table.extend(super::replicas::KINDS.map(|kind| {
+        let scaled = in_kind("", "HorizontalPodAutoscaler", &["spec/scaleTargetRef/name"]);
+        (Gvk::new("", "", kind), scaled)
     }));
-    if is_list || is_reference(node) {
-        Ok(())
-    } else {
-        Err(WrongShape::at(trail, "a name"))
-    }
+    table
+}
+
+fn in_roles() -> Vec<FieldSpec> {
+    ["Role", "ClusterRole"]
+        .map(|kind| FieldSpec::found("", kind, "rules/resourceNames"))
+        .into()
+}
+
+fn config_maps() -> Vec<FieldSpec> {
+    let of_pods = [
+        "volumes/configMap/name",
+        "volumes/projected/sources/configMap/name",
+        "containers/env/valueFrom/configMapKeyRef/name",
+        "containers/envFrom/configMapRef/name",
+        "initContainers/env/valueFrom/configMapKeyRef/name",
+        "initContainers/envFrom/configMapRef/name",
+    ];
+    let of_ingress =
+        [r"metadata/annotations/nginx.ingress.kubernetes.io\/fastcgi-params-configmap"];
+    [
+        in_pods(&WITH_DATA, &of_pods),
+        in_kind("", "Node", &["spec/configSource/configMap"]),
+        in_kind("", "Ingress", &of_ingress),
+        in_roles(),
+    ]
+    .concat()
+}
+
+fn secrets() -> Vec<FieldSpec> {
+    let of_pods = [
+        "volumes/secret/secretName",
+        "volumes/projected/sources/secret/name",
+        "imagePullSecrets/name",
+        "containers/env/valueFrom/secretKeyRef/name",
+        "containers/envFrom/secretRef/name",
+        "initContainers/env/valueFrom/secretKeyRef/name",
+        "initContainers/envFrom/secretRef/name",
+    ];
+    let of_ingress = [
+        "spec/tls/secretName",
+        r"metadata/annotations/ingress.kubernetes.io\/auth-secret",
+        r"metadata/annotations/nginx.ingress.kubernetes.io\/auth-secret",
+        r"metadata/annotations/nginx.ingress.kubernetes.io\/auth-tls-secret",
+    ];
+    let of_storage = [
+        "parameters/secretName",
+        "parameters/adminSecretName",
+        "parameters/userSecretName",
+        "parameters/secretRef",
+    ];
+    let of_knative = FieldSpec {
+        of: Gvk::new("serving.knative.dev", "v1", "Service"),
+        path: format!("{TEMPLATE}/containers/env/valueFrom/secretKeyRef/name"),
+        create: false,
+    };
+    [
+        in_pods(&WITH_DATA, &of_pods),
+        in_kind("", "Ingress", &of_ingress),
+        in_kind("", "ServiceAccount", &["imagePullSecrets/name"]),
+        in_kind("", "StorageClass", &of_storage),
+        in_kind("", "PersistentVolume", &["spec/azureFile/secretName"]),
+        in_roles(),
+        vec![of_knative],
+    ]
+    .concat()
+}
+
+fn services() -> Vec<FieldSpec> {
+    let of_ingress = [
+        "spec/backend/serviceName",
+        "spec/defaultBackend/service/name",
+        "spec/rules/http/paths/backend/service/name",
+        "spec/rules/http/paths/backend/serviceName",
+    ];
+    let of_webhooks = ["webhooks/clientConfig/service"];
+    [
+        in_kind("apps", "StatefulSet", &["spec/serviceName"]),
+        in_kind("", "Ingress", &of_ingress),
+        in_kind(
+            "apiregistration.k8s.io",
+            "APIService",
+            &["spec/service/name"],
+        ),
+        in_kind(ADMISSION, "ValidatingWebhookConfiguration", &of_webhooks),
+        in_kind(ADMISSION, "MutatingWebhookConfiguration", &of_webhooks),
+    ]
+    .concat()
 }

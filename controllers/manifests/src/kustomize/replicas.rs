@@ -1,5 +1,7 @@
 //! The `replicas:` transformer.
 
+use std::collections::HashMap;
+
 use serde_json::Value;
 
 use super::field_spec::{FieldSpec, Make, WrongShape};
@@ -15,22 +17,34 @@ pub(crate) const KINDS: [&str; 4] = [
     "StatefulSet",
 ];
 
-const COUNT: FieldSpec = FieldSpec {
-    group: "",
-    version: "",
-    kind: "",
-    path: "spec/replicas",
-    create: true,
-};
+pub(crate) fn builtin() -> Vec<FieldSpec> {
+    KINDS
+        .map(|kind| FieldSpec::made("", "", kind, "spec/replicas"))
+        .into()
+}
 
-/// Says whether an entry is for an object.
-pub(crate) fn is_for(entry: &ReplicaEntry, object: &Object) -> bool {
-    entry.name.value == object.name() && KINDS.contains(&object.kind())
+/// Indexes the objects that can be scaled by their current and previous names.
+pub(crate) fn by_name(objects: &[Object], fields: &[FieldSpec]) -> HashMap<String, Vec<usize>> {
+    let mut found: HashMap<String, Vec<usize>> = HashMap::new();
+    for (at, object) in objects.iter().enumerate() {
+        if !fields.iter().any(|field| field.is_for(object.type_of())) {
+            continue;
+        }
+        let previous = object.previous.iter().map(|id| id.name.as_str());
+        for name in previous.chain([object.name()]) {
+            let named = found.entry(name.to_owned()).or_default();
+            if named.last() != Some(&at) {
+                named.push(at);
+            }
+        }
+    }
+    found
 }
 
 /// Writes the count of an entry into an object.
 pub(crate) fn scale(
     object: &mut Object,
+    fields: &[FieldSpec],
     entry: &ReplicaEntry,
     file: FileId,
 ) -> Result<(), WrongShape> {
@@ -53,5 +67,10 @@ pub(crate) fn scale(
         *node = Node::scalar(value, supplier.clone());
         Ok(())
     };
-    COUNT.walk(&mut object.node, &Make::Scalar(&supplier), &mut visit)
+    for field in fields {
+        if field.is_for(object.type_of()) {
+            field.walk(&mut object.node, &Make::Scalar(&supplier), &mut visit)?;
+        }
+    }
+    Ok(())
 }

@@ -4,7 +4,9 @@ use model::files::{Content, ReadError};
 use model::{FileEntry, FileTree, RepoPath};
 
 use super::cache::index;
-use super::node::{self, ImagePart, ImageParts, Node, Site, Supplier};
+use super::node::{
+    self, Derivation, Derived, ImagePart, ImageParts, Node, PieceSource, Site, Supplier,
+};
 use super::{Render, Rendered};
 use crate::yaml::{FieldPath, Step};
 
@@ -46,6 +48,14 @@ pub enum SupplyKind {
     Content,
     /// The entry of a generator.
     Generator,
+    /// A `namePrefix:` or `nameSuffix:`.
+    Affix,
+    /// The name of another object, before that is renamed.
+    Reference,
+    /// The source of a replacement, or else its entry.
+    Replacement,
+    /// The source of a var, or else its entry.
+    Var,
 }
 
 /// Finds the supplier of a field or, if the field is absent, of its nearest existing ancestor.
@@ -130,7 +140,7 @@ fn gather(node: &Node, way: &mut Vec<Step>, fields: &mut Vec<FieldPath>) {
     }
 }
 
-fn site(supplier: &Supplier) -> Option<(SupplyKind, Site)> {
+pub(super) fn site(supplier: &Supplier) -> Option<(SupplyKind, Site)> {
     Some(match supplier {
         Supplier::Document(site) => (SupplyKind::Document, *site),
         Supplier::Patch(site) => (SupplyKind::Patch, *site),
@@ -143,7 +153,22 @@ fn site(supplier: &Supplier) -> Option<(SupplyKind, Site)> {
         Supplier::EnvLine(site) => (SupplyKind::EnvLine, *site),
         Supplier::Content(file) => (SupplyKind::Content, Site { file: *file, at: 0 }),
         Supplier::Entry(site) => (SupplyKind::Generator, *site),
+        Supplier::Derived(derived) => return of_derived(derived),
         Supplier::Synthesised => return None,
+    })
+}
+
+fn of_derived(derived: &Derived) -> Option<(SupplyKind, Site)> {
+    let source = derived.pieces.iter().find_map(|piece| match &piece.source {
+        PieceSource::Input(input) if input.is_copy => Some(site(&input.supplier)?.1),
+        _ => None,
+    });
+    Some(match derived.by {
+        Derivation::Affix(site) => (SupplyKind::Affix, site),
+        Derivation::Hash => (SupplyKind::Generator, site(&derived.over)?.1),
+        Derivation::Reference { .. } => (SupplyKind::Reference, site(&derived.over)?.1),
+        Derivation::Replacement(entry) => (SupplyKind::Replacement, source.unwrap_or(entry)),
+        Derivation::Var(entry) => (SupplyKind::Var, source.unwrap_or(entry)),
     })
 }
 
@@ -189,6 +214,10 @@ impl SupplyKind {
             Self::EnvLine => "env-line",
             Self::Content => "file",
             Self::Generator => "generator",
+            Self::Affix => "name-affix",
+            Self::Reference => "reference",
+            Self::Replacement => "replacement",
+            Self::Var => "var",
         }
     }
 }

@@ -10,8 +10,9 @@ use super::graph::{Generator, PatchFile, Reader, Resource, is_in};
 use super::issue::{Feature, Issue, location};
 use super::load::{Loader, Seen};
 use super::manifest::{Manifests, unreadable_manifests};
+use super::opaque::{OpaqueInput, OpaqueKind};
 use super::parse::{FILE_NAMES, Located, PatchEntry, PatchField};
-use super::path::{Destination, follow, is_fetched, looks_fetched};
+use super::path::{Destination, follow, is_fetched, is_remote_file, looks_fetched};
 use super::read::{Purpose, inline_patch};
 
 /// Reads the kustomization of one folder.
@@ -55,6 +56,11 @@ impl Survey<'_, '_> {
             mentioned: Vec::new(),
             lacks_resource: false,
             generators: Vec::new(),
+            configurations: Vec::new(),
+            replacements: Vec::new(),
+            transformers: Vec::new(),
+            settings: Vec::new(),
+            opaque: Vec::new(),
             issues,
             path,
         };
@@ -66,6 +72,8 @@ impl Survey<'_, '_> {
         self.follow_components(&mut reader);
         self.follow_patches(&mut reader)?;
         self.follow_inputs(&mut reader);
+        self.follow_settings(&mut reader)?;
+        self.follow_opaque(&mut reader)?;
         let mentions = reader.kustomization.mentions.iter();
         let mentioned = mentions.filter_map(|path| self.resource(path).ok());
         reader.mentioned = mentioned.collect();
@@ -84,6 +92,11 @@ impl Survey<'_, '_> {
                     at: entry.at,
                     line: entry.line,
                 }),
+                Err(Lost::Remote) if is_remote_file(&entry.value) => {
+                    let at = location(&reader.path, entry.line, Some(field));
+                    let kind = OpaqueKind::RemoteFile;
+                    reader.opaque.push(OpaqueInput { kind, at });
+                }
                 Err(lost) => {
                     reader.lacks_resource |= matches!(lost, Lost::Missing);
                     let at = location(&reader.path, entry.line, Some(field));
@@ -121,60 +134,9 @@ impl Survey<'_, '_> {
     }
 
     fn follow_patches(&mut self, reader: &mut Reader) -> Result<(), ReadError> {
-        for entry in &reader.kustomization.patches {
-            let field = format!("{}[{}]", entry.field.key(), entry.index);
-            let at = |field| location(&reader.path, entry.path.line, Some(field));
-            let (path, read) = match &entry.inline {
-                Some(inline) => {
-                    let read = inline_patch(inline, reader.file).map(Arc::new);
-                    let read = read
-                        .map_err(|problem| Box::new(unreadable_manifests(&reader.path, problem)));
-                    (reader.path.clone(), read)
-                }
-                None => match self.file(&entry.path.value) {
-                    Ok(path) => {
-                        let read = self.loader.manifests(&path, Purpose::Patches)?;
-                        (path, read)
-                    }
-                    Err(lost) => {
-                        let key = if entry.field == PatchField::StrategicMerge {
-                            ""
-                        } else {
-                            ".path"
-                        };
-                        let at = at(format!("{field}{key}"));
-                        reader.issues.push(lost.issue(
-                            Feature::PatchesOutsideTree,
-                            at,
-                            &entry.path.value,
-                        ));
-                        continue;
-                    }
-                },
-            };
-            match read {
-                Ok(manifests) => {
-                    if let Some((message, remedy)) = misplaced(entry, &manifests) {
-                        reader.issues.push(Issue::of_author(
-                            Feature::RenderFailed,
-                            at(field),
-                            message,
-                            remedy,
-                        ));
-                    }
-                    let (file, entry) = (self.loader.id(&path), entry.clone());
-                    reader.patches.push(PatchFile {
-                        path,
-                        entry,
-                        file,
-                        manifests,
-                    });
-                }
-                Err(issue) => {
-                    reader.issues.push(*issue);
-                    reader.unread.extend(entry.inline.is_none().then_some(path));
-                }
-            }
+        let (kustomization, host) = (Arc::clone(&reader.kustomization), reader.path.clone());
+        for entry in &kustomization.patches {
+            self.follow_patch(reader, &host, entry)?;
         }
         let patches = reader.patches.iter();
         let mut legacy = patches
@@ -198,12 +160,76 @@ impl Survey<'_, '_> {
         Ok(())
     }
 
+    /// Reads the patch of an entry that stands in the file `host`.
+    pub(super) fn follow_patch(
+        &mut self,
+        reader: &mut Reader,
+        host: &RepoPath,
+        entry: &PatchEntry,
+    ) -> Result<(), ReadError> {
+        let field = format!("{}[{}]", entry.field.key(), entry.index);
+        let at = |field| location(host, entry.path.line, Some(field));
+        let (path, read) = match &entry.inline {
+            Some(inline) => {
+                let read = inline_patch(inline, self.loader.id(host)).map(Arc::new);
+                let read = read.map_err(|problem| Box::new(unreadable_manifests(host, problem)));
+                (host.clone(), read)
+            }
+            None => match self.file(&entry.path.value) {
+                Ok(path) => {
+                    let read = self.loader.manifests(&path, Purpose::Patches)?;
+                    (path, read)
+                }
+                Err(lost) => {
+                    let key = if entry.field == PatchField::StrategicMerge {
+                        ""
+                    } else {
+                        ".path"
+                    };
+                    let at = at(format!("{field}{key}"));
+                    reader.issues.push(lost.issue(
+                        Feature::PatchesOutsideTree,
+                        at,
+                        &entry.path.value,
+                    ));
+                    return Ok(());
+                }
+            },
+        };
+        match read {
+            Ok(manifests) => {
+                if let Some((message, remedy)) = misplaced(entry, &manifests) {
+                    reader.issues.push(Issue::of_author(
+                        Feature::RenderFailed,
+                        at(field),
+                        message,
+                        remedy,
+                    ));
+                }
+                let (file, entry) = (self.loader.id(&path), entry.clone());
+                reader.patches.push(PatchFile {
+                    path,
+                    entry,
+                    file,
+                    manifests,
+                });
+            }
+            Err(issue) => {
+                reader.issues.push(*issue);
+                reader.unread.extend(entry.inline.is_none().then_some(path));
+            }
+        }
+        Ok(())
+    }
+
     /// Follows the inputs of generators.
     fn follow_inputs(&mut self, reader: &mut Reader) {
-        for (index, entry) in reader.kustomization.config_maps.iter().enumerate() {
+        for (index, entry) in reader.kustomization.generator_entries().enumerate() {
+            let (list, index) = reader.kustomization.generator_list(index);
+            let way = |field: &str| format!("{list}[{index}].{field}");
             let mut generator = Generator::default();
             for env in &entry.envs {
-                let at = location(&reader.path, env.line, Some(way(index, "envs")));
+                let at = location(&reader.path, env.line, Some(way("envs")));
                 match self.file(&env.value) {
                     Ok(path) => generator.envs.push(path),
                     Err(lost) => {
@@ -213,7 +239,7 @@ impl Survey<'_, '_> {
                 }
             }
             for file in &entry.files {
-                let at = location(&reader.path, file.line, Some(way(index, "files")));
+                let at = location(&reader.path, file.line, Some(way("files")));
                 match self.input(&file.value, at) {
                     Ok(path) => generator.files.push(path),
                     Err(issue) => reader.issues.push(*issue),
@@ -266,7 +292,7 @@ impl Survey<'_, '_> {
         }
     }
 
-    fn file(&mut self, spelled: &str) -> Result<RepoPath, Lost> {
+    pub(super) fn file(&mut self, spelled: &str) -> Result<RepoPath, Lost> {
         match self.follow(spelled)? {
             (Destination::Path(path), Seen::File(_)) => Ok(path),
             _ => Err(Lost::Missing),
@@ -305,7 +331,9 @@ fn misplaced(entry: &PatchEntry, patch: &Manifests) -> Option<(&'static str, &'s
         .as_ref()
         .is_some_and(|target| target.name.is_some());
     match (entry.field, !patch.operations.is_empty()) {
-        (PatchField::StrategicMerge | PatchField::Patches, true) if entry.target.is_none() => {
+        (PatchField::StrategicMerge | PatchField::Patches | PatchField::Transformer, true)
+            if entry.target.is_none() =>
+        {
             Some((
                 "a JSON 6902 patch needs a target",
                 "list it under patches with a target",
@@ -320,11 +348,6 @@ fn misplaced(entry: &PatchEntry, patch: &Manifests) -> Option<(&'static str, &'s
         }
         _ => None,
     }
-}
-
-/// Names a field of an entry of `configMapGenerator:`.
-fn way(index: usize, field: &str) -> String {
-    format!("configMapGenerator[{index}].{field}")
 }
 
 fn unreadable(path: &RepoPath) -> Issue {
@@ -342,7 +365,7 @@ fn unreadable(path: &RepoPath) -> Issue {
 }
 
 /// Why an entry cannot be resolved.
-enum Lost {
+pub(super) enum Lost {
     Missing,
     NotKustomized,
     Outside,

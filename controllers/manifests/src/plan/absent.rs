@@ -11,6 +11,7 @@ use super::outcome::{Decision, FileContent};
 use super::planner::Planner;
 use super::refuse;
 use super::structure::Written;
+use crate::fidelity::divergences;
 use crate::folder::AcceptedFolder;
 use crate::kustomize::change::{DesiredChange, ObjectKey};
 use crate::kustomize::overlay::Overlay;
@@ -108,6 +109,10 @@ impl Planner<'_, '_> {
         self.set_changed(changed);
         let held = rendered.node.to_value();
         let value = self.wanted_of(rendered, &held, object);
+        if let Some(divergence) = divergences(&held, &value).first() {
+            let at = self.supply(&after, rendered, &divergence.field, &kustomization)?;
+            return Ok(Some(Box::new(refuse::token_at(id, at, divergence))));
+        }
         self.renders.insert(root.clone(), Arc::clone(&after));
         if yaml::same(&held, &value) {
             return Ok(None);
@@ -159,6 +164,8 @@ impl Planner<'_, '_> {
                 let source = render.source(object);
                 let is_own = source.is_some_and(|path| writable.contains(path));
                 match (object.origin.generated, is_own) {
+                    // Without its entry, the object of the base would still be built.
+                    _ if object.is_merged => by_patch.push((id, object)),
                     (true, true) => by_entry.push((id, object)),
                     (_, false) => by_patch.push((id, object)),
                     // Its file is hidden, or holds no YAML.
@@ -212,7 +219,7 @@ impl Planner<'_, '_> {
                     let is_own = render
                         .source(object)
                         .is_some_and(|it| writable.contains(it));
-                    match is_own {
+                    match is_own && !object.is_merged {
                         true => RemovedObject::Source(object),
                         false => RemovedObject::Patched(object),
                     }
@@ -256,7 +263,11 @@ fn find<'r>(
 ) -> Option<&'r Rendered> {
     let mut objects = render.objects.iter();
     objects.find(|object| {
-        object.id.name == id.name.as_str() && folder.identify(object).as_ref() == Some(id)
+        let is_named = object.id.name == id.name.as_str() || object.is_generation(id.name.as_str());
+        is_named
+            && folder
+                .identify(object)
+                .is_some_and(|it| it.type_id == id.type_id && it.namespace == id.namespace)
     })
 }
 
@@ -266,6 +277,7 @@ fn differ_in_one(before: &Render, after: &Render, more: &Rendered) -> bool {
     let others: Vec<&Rendered> = others.collect();
     let pairs = before.objects.iter().zip(&others);
     before.objects.len() == others.len()
+        && before.unrendered.difference(&after.unrendered).is_none()
         && pairs
             .into_iter()
             .all(|(one, other)| one.id == other.id && one.node.says_as(&other.node))

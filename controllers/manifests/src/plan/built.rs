@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
-use super::wanted::{scaled, wanted, without_namespace};
+use super::wanted::{comparable_built, scaled, without_namespace};
 use crate::fidelity::divergences;
 use crate::folder::Made;
 use crate::kustomize::change::{DesiredChange, ObjectKey, change_render};
@@ -60,6 +60,10 @@ impl Planner<'_, '_> {
                 let refusal = refuse::token_at(id, at, divergence);
                 return Ok(Decision::refused(refusal));
             }
+            if let Some(field) = self.new_token(&held, &value) {
+                let at = self.supply(render, rendered, &field, &path)?;
+                return Ok(Decision::refused(refuse::new_token(id, at, &field)));
+            }
             let version = held.get("apiVersion").and_then(Value::as_str);
             if version != Some(&*object.served().api_version()) {
                 let field = FieldPath::of_keys(&["apiVersion"]);
@@ -97,11 +101,7 @@ impl Planner<'_, '_> {
         held: &Value,
         object: &DesiredObject,
     ) -> Value {
-        let value = wanted(held, object, &self.policy.defaults);
-        match rendered.namespace() {
-            Some(_) => value,
-            None => without_namespace(value),
-        }
+        comparable_built(rendered, held, object, self.policy)
     }
 
     /// Returns the file that represents an object of a build: its document's, or the kustomization's.
@@ -123,7 +123,7 @@ impl Planner<'_, '_> {
     }
 
     /// Returns the line that supplies a field of an object.
-    fn supply(
+    pub(super) fn supply(
         &self,
         render: &Render,
         rendered: &Rendered,
@@ -365,16 +365,22 @@ impl Planner<'_, '_> {
         };
         let pairs = before.objects.iter().zip(&after.objects);
         let same_objects = before.objects.len() == after.objects.len()
-            && pairs.clone().all(|(one, other)| one.id.is_alike(&other.id));
-        if !same_objects {
+            && pairs
+                .clone()
+                .all(|(one, other)| one.stable_id().is_alike(&other.stable_id()));
+        if !same_objects || before.unrendered.difference(&after.unrendered).is_some() {
             return Ok(Some(refuse::fan_in(&kustomization)));
         }
         let desired_changes = self.build_changes.get(root);
         for (one, other) in pairs {
-            if one.node.says_as(&other.node) {
+            if other.is_unchanged_since(one) {
                 continue;
             }
-            let id = folder.identify(other).filter(|id| ids.contains(id));
+            // An edit changes the content hash, and may add or remove the namespace.
+            let id = [other, one]
+                .into_iter()
+                .filter_map(|it| folder.identify(it))
+                .find(|id| ids.contains(id));
             let wish = id.and_then(|id| desired_changes?.get(&id));
             if !wish.is_some_and(|wish| is_as_wanted(other, &wish.wanted)) {
                 return Ok(Some(refuse::fan_in(&kustomization)));
@@ -397,17 +403,22 @@ impl Planner<'_, '_> {
 /// Whether a rendered object is as desired. The namespace is ignored if the build sets none or the object is
 /// cluster-scoped.
 pub(super) fn is_as_wanted(rendered: &Rendered, wanted: &Value) -> bool {
-    let value = rendered.node.to_value();
-    if yaml::same(&value, wanted) {
+    if rendered.agrees_with(wanted) {
         return true;
     }
-    let namespace = |value: &Value| value.pointer("/metadata/namespace").is_some();
-    let tolerated = namespace(&value) != namespace(wanted);
-    tolerated
-        && yaml::same(
-            &without_namespace(value),
-            &without_namespace(wanted.clone()),
-        )
+    let built = rendered
+        .node
+        .get("metadata")
+        .and_then(|it| it.get("namespace"));
+    match (built, wanted.pointer("/metadata/namespace")) {
+        (None, Some(_)) => rendered.agrees_with(&without_namespace(wanted.clone())),
+        (Some(built), None) => {
+            let mut wanted = wanted.clone();
+            wanted["metadata"]["namespace"] = built.to_value();
+            rendered.agrees_with(&wanted)
+        }
+        (Some(_), Some(_)) | (None, None) => false,
+    }
 }
 
 /// Names an object of a build.

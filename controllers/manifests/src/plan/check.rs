@@ -19,14 +19,14 @@ pub(crate) fn holds(open: &OpenFile, after: &NewText, work: &FileWork) -> bool {
     let Ok(values) = yaml::values(after) else {
         return false;
     };
-    let edited = work.edited(&open.values);
-    let (removed, lists) = work.removed(&open.values);
+    let edited = work.edited(open.values());
+    let (removed, lists) = work.removed(open.values());
     // Empty documents mean nothing, and their separators may be reused.
     let mut found = new
         .iter()
         .zip(&values)
         .filter(|(_, value)| !value.is_null());
-    for (index, (slice, value)) in old.iter().zip(&open.values).enumerate() {
+    for (index, (slice, value)) in old.iter().zip(open.values()).enumerate() {
         if removed.contains(&index) || value.is_null() {
             continue;
         }

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::built::is_as_wanted;
 use super::explain::first_gap;
 use super::wanted::without_namespace;
+use crate::fidelity::keep_derived;
 use crate::folder::AcceptedFolder;
 use crate::kustomize::{Render, Rendered};
 use crate::yaml::FieldPath;
@@ -112,6 +113,9 @@ pub(super) fn compare(
         )));
     }
     let before = before?;
+    if let Some(message) = before.unrendered.difference(&after.unrendered) {
+        return Some(whole(message));
+    }
     let old_ids = identify(before);
     let mut old = before
         .objects
@@ -126,8 +130,8 @@ pub(super) fn compare(
     loop {
         match (old.next(), now.next()) {
             (None, None) => return None,
-            (Some((old, _)), Some((now, _))) if old.id == now.id => {
-                if !old.node.says_as(&now.node) {
+            (Some((old, _)), Some((now, _))) if old.stable_id() == now.stable_id() => {
+                if !now.is_unchanged_since(old) {
                     return Some(whole(format!("{} would change too", now.title())));
                 }
             }
@@ -146,5 +150,7 @@ fn whole(message: String) -> Problem {
 /// Returns the first field in which an object is not as wanted, apart from its namespace.
 fn difference(object: &Rendered, wanted: &Value) -> Option<FieldPath> {
     let built = without_namespace(object.node.to_value());
-    first_gap(&built, &without_namespace(wanted.clone()))
+    let mut wanted = without_namespace(wanted.clone());
+    keep_derived(&object.node, &mut wanted);
+    first_gap(&built, &wanted)
 }

@@ -101,12 +101,17 @@ pub(crate) struct Addition {
     pub(crate) object: Arc<DesiredObject>,
     /// Whether it names no namespace.
     pub(crate) is_bare: bool,
+    /// Its content without what a build adds to names, if a build adds anything.
+    pub(crate) unrenamed: Option<Map<String, Value>>,
 }
 
 impl Addition {
     /// Returns what the document says.
     pub(crate) fn value(&self) -> Map<String, Value> {
-        let mut value = self.object.value();
+        let mut value = self
+            .unrenamed
+            .clone()
+            .unwrap_or_else(|| self.object.value());
         if self.is_bare {
             leave_namespace_out(&mut value);
         }
@@ -137,6 +142,24 @@ pub(crate) struct Done {
     pub(crate) refused: BTreeMap<ResourceId, Refusal>,
 }
 
+/// Does the work on a large file without parsing all of it, if it consists of edits that allow this.
+pub(super) fn apply_in_sections(
+    open: &OpenFile,
+    documents: &[Document],
+    work: &FileWork,
+) -> Option<String> {
+    if work.edits.is_empty() || !work.removals.is_empty() || !work.additions.is_empty() {
+        return None;
+    }
+    let edits = work
+        .edits
+        .iter()
+        .map(|(position, edit)| (document_at(documents, *position), &edit.wanted));
+    open.sections
+        .edit(open.text.as_deref()?, edits)
+        .filter(|text| fits(text))
+}
+
 /// Does the work on one file.
 pub(crate) fn apply(
     path: &RepoPath,
@@ -145,7 +168,7 @@ pub(crate) fn apply(
     mut work: FileWork,
 ) -> Done {
     let mut refused = BTreeMap::new();
-    let (before, values) = (open.text.as_deref().unwrap_or_default(), &open.values[..]);
+    let (before, values) = (open.text.as_deref().unwrap_or_default(), open.values());
     let edited = edit(before, values, documents, &mut work, &mut refused);
     let (removed, _) = work.removed(values);
     let is_gone = |(at, value): (usize, &Value)| value.is_null() || removed.contains(&at);

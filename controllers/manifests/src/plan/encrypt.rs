@@ -19,6 +19,7 @@ use super::defaults::Defaults;
 use super::outcome::EncryptReason;
 use super::sensitive::{self, Token};
 use super::wanted::without_namespace;
+use crate::fidelity::keep_tokens;
 use crate::yaml;
 
 /// A target's encryption recipients and keys.
@@ -68,6 +69,8 @@ pub(super) struct Held<'a> {
     pub(super) has_namespace: bool,
     /// Whether the namespace goes when the document is written for another reason.
     pub(super) loses_namespace: bool,
+    /// Whether tokens that match the live value stay.
+    pub(super) keeps_tokens: bool,
     pub(super) defaults: &'a Defaults,
     pub(super) path: &'a RepoPath,
     /// The nearest `.sops.yaml`, with its text.
@@ -132,7 +135,10 @@ impl EncryptionContext<'_> {
             // A merge by hand: encrypting it again would hide that somebody has to decide.
             return Err(OpenError::MacMismatch.into());
         }
-        let closed = sensitive::wanted_closed(held.value, object, held.defaults);
+        let mut closed = sensitive::wanted_closed(held.value, object, held.defaults);
+        if held.keeps_tokens {
+            keep_tokens(held.value, &mut closed);
+        }
         let closed = spelled(closed, held.has_namespace);
         let key = self.encryption.fingerprint_key.as_ref();
         let occupant = key.map(|key| document.fingerprint_match(id, &closed, key));
@@ -147,7 +153,10 @@ impl EncryptionContext<'_> {
         let (before, after) = match &open {
             Some(open) => {
                 let before = Value::Object(open.plaintext().expose().clone());
-                let after = sensitive::wanted_open(&before, object, held.defaults);
+                let mut after = sensitive::wanted_open(&before, object, held.defaults);
+                if held.keeps_tokens {
+                    keep_tokens(&before, &mut after);
+                }
                 let after = Value::Object(spelled(after, held.has_namespace));
                 if yaml::same(&before, &after) {
                     open.check_rule(id).map_err(EncryptError::from)?;

@@ -2,17 +2,21 @@
 
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use model::{DesiredObject, FileTree, Location, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::edits::Addition;
 use super::encrypt::{self, Encrypted, Held};
+use super::omission::Omission;
 use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, FileEdit};
 use super::planner::{Planner, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
 use super::texts::OpenFile;
 use crate::encoding;
+use crate::fidelity::keep_rendered;
 use crate::folder::{Document, Made};
 use crate::kustomize::change::supplied;
 use crate::kustomize::supplier::{Supply, SupplyKind, additions};
@@ -34,9 +38,11 @@ impl Planner<'_, '_> {
         else {
             return Ok(Decision::refused(refuse::sensitive(id, Some(document))));
         };
+        let value = open.value(document);
         let held = Held {
             text,
-            value: &open.value(document),
+            value: &value,
+            keeps_tokens: self.policy.keeps_tokens_of(&value),
             path: &document.path,
             config: config
                 .as_ref()
@@ -117,7 +123,12 @@ impl Planner<'_, '_> {
     ) -> Result<Option<Refusal>, ReadError> {
         let id = object.id();
         let built = rendered.node.to_value();
-        let wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
+        let mut wanted = sensitive::wanted_open(&built, object, &self.policy.defaults);
+        keep_rendered(
+            &rendered.node,
+            &mut wanted,
+            self.policy.keeps_tokens_of(&built),
+        );
         let mut added = additions(tree, render, rendered)?;
         added.retain(|(field, _)| sensitive::is_overridden(&built, &wanted, field));
         // A token comes first: it says that the whole folder is applied with substitution.
@@ -159,6 +170,11 @@ impl Planner<'_, '_> {
             let is_same = yaml::same(&held, &self.wanted_of(rendered, &held, object));
             return Ok(if is_same {
                 Decision::NoChange
+            } else if rendered.is_generated_secret() && holds_ciphertext(&held) {
+                let why = Omission::EncryptedInput(path);
+                Decision::LeftOut { why }
+            } else if rendered.is_generated_secret() {
+                Decision::refused(refuse::of_object(id, refuse::generated_secret(&path)))
             } else {
                 refused(&path)
             });
@@ -169,12 +185,13 @@ impl Planner<'_, '_> {
         else {
             return Ok(Decision::NoChange);
         };
-        let value = open.values.first().unwrap_or(&Value::Null);
+        let value = open.values().first().unwrap_or(&Value::Null);
         let held = Held {
             text,
             value,
             has_namespace: value.pointer("/metadata/namespace").is_some(),
             loses_namespace: false,
+            keeps_tokens: self.policy.keeps_tokens_of(value),
             path: &path,
             config: None,
             defaults: &self.policy.defaults,
@@ -287,6 +304,16 @@ impl Planner<'_, '_> {
             held_secret: false,
         }))
     }
+}
+
+/// Whether a generated Secret is built from files that sops encrypted. The applier decrypts them first.
+pub(super) fn holds_ciphertext(secret: &Value) -> bool {
+    let values = secret["data"]
+        .as_object()
+        .into_iter()
+        .flat_map(serde_json::Map::values);
+    let mut values = values.filter_map(|value| BASE64_STANDARD.decode(value.as_str()?).ok());
+    values.any(|bytes| String::from_utf8_lossy(&bytes).contains("ENC[AES256_GCM,"))
 }
 
 fn at_supply(field: &FieldPath, supply: &Supply) -> Location {

@@ -28,7 +28,7 @@ impl Planner<'_, '_> {
         let folder = self.folder;
         let graph = folder.graph();
         let mut readers = graph.folders().filter_map(|folder| graph.get(folder));
-        if readers.all(|reader| reader.patches.is_empty()) {
+        if readers.all(|reader| reader.patches.is_empty() && reader.transformers.is_empty()) {
             return Ok(None);
         }
         for made in folder.made(id) {
@@ -50,7 +50,7 @@ impl Planner<'_, '_> {
             if missing_in(rendered).is_none() {
                 continue;
             }
-            let mut values = open.values.clone();
+            let mut values = open.values().to_vec();
             document
                 .position()
                 .put(&mut values[document.index], stand_in);
@@ -64,7 +64,7 @@ impl Planner<'_, '_> {
             let tried = render
                 .as_ref()
                 .and_then(|render| render.objects.get(made.at));
-            let tried = tried.filter(|tried| tried.id == rendered.id);
+            let tried = tried.filter(|tried| tried.stable_id() == rendered.stable_id());
             if let Some(keys) = tried.and_then(missing_in) {
                 let refusal = refuse::erased(
                     &self.kustomization_of(&made.root),

@@ -6,7 +6,9 @@ use serde_json::Value;
 use super::texts::Texts;
 use super::wanted::{wanted_whole, without_namespace};
 use super::{Mode, Policy, plan};
+use crate::fidelity::{keep_rendered, keep_tokens};
 use crate::folder::{AcceptedFolder, Digest, Folder};
+use crate::kustomize::Rendered;
 
 /// The objects of an accepted folder at one commit.
 pub struct RenderedFolder<'a> {
@@ -41,7 +43,20 @@ impl<'a> RenderedFolder<'a> {
 
     /// Returns whether the folder has the object.
     pub fn contains(&self, id: &ResourceId) -> bool {
-        self.folder.contains(id)
+        self.folder.contains(self.rendered_id(id))
+    }
+
+    /// Returns the identity under which the folder renders an object: a hashed one may have another hash here.
+    fn rendered_id<'i>(&'i self, id: &'i ResourceId) -> &'i ResourceId {
+        match self.folder.family(id) {
+            [only] => only,
+            _ => id,
+        }
+    }
+
+    fn built(&self, id: &ResourceId) -> Option<&'a Rendered> {
+        let mut made = self.folder.made(self.rendered_id(id)).iter();
+        made.find_map(|made| Some(self.folder.object(made)?.1))
     }
 
     /// Returns whether both folders have the same document for the object and no build changes it. Reads no file.
@@ -63,13 +78,12 @@ impl<'a> RenderedFolder<'a> {
     /// # Errors
     /// Fails if file content cannot be read.
     pub fn value(&mut self, id: &ResourceId) -> Result<Option<Value>, ReadError> {
-        let built = self
-            .folder
-            .made(id)
-            .iter()
-            .find_map(|made| self.folder.object(made));
-        let value = match (built, self.folder.find(id)) {
-            (Some((_, rendered)), _) => rendered.node.to_value(),
+        let value = match (self.built(id), self.folder.find(id)) {
+            (Some(rendered), _) => {
+                let mut value = rendered.node.to_value();
+                value["metadata"]["name"] = id.name.as_str().into();
+                value
+            }
             (None, Some(document)) => self
                 .texts
                 .open(&document.path)?
@@ -80,10 +94,26 @@ impl<'a> RenderedFolder<'a> {
         Ok(Some(without_namespace(value)))
     }
 
-    /// Returns what a rendered value would have to be to match the whole live object. Defaults and notation make no
-    /// difference between the two.
+    /// Returns what a rendered value would have to be to match the whole live object. Defaults, notation, content
+    /// hashes and tokens that are kept make no difference between the two.
     pub fn matching(&self, rendered: &Value, live: &DesiredObject) -> Value {
-        without_namespace(wanted_whole(rendered, live, &self.policy.defaults))
+        let mut value = wanted_whole(rendered, live, &self.policy.defaults);
+        let keeps_tokens = self.policy.keeps_tokens_of(rendered);
+        let is_own = |built: &&Rendered| {
+            let mut own = without_namespace(built.node.to_value());
+            own["metadata"]["name"] = rendered["metadata"]["name"].clone();
+            own == *rendered
+        };
+        match self.built(live.id()).filter(is_own) {
+            Some(built) => {
+                let name = value["metadata"]["name"].clone();
+                keep_rendered(&built.node, &mut value, keeps_tokens);
+                value["metadata"]["name"] = name;
+            }
+            None if keeps_tokens => keep_tokens(rendered, &mut value),
+            None => {}
+        }
+        without_namespace(value)
     }
 }
 

@@ -5,8 +5,9 @@
 //! `sops`.
 //!
 //! Reading order: [`Intent`] and [`Policy`] are the input, [`Outcome`] the output. `desired_changes` reduces intents to
-//! one change per object. `planner` turns these into work on files, using `encrypted` and `erased` (sensitive objects),
-//! `place` (new documents), `built` (built objects) and `absent` (those without a document). `wanted` computes a
+//! one change per object, and `generations` matches hashed names. `planner` turns the changes into work on files, using
+//! `encrypted` and `erased` (sensitive objects), `place` (new documents), `built` (built objects), `absent` (those
+//! without a document), `substitution` (tokens) and `omission` (objects that are left out). `wanted` computes a
 //! document's desired content (with `settle`, `defaults`, `dependent` and `equivalent`), `edits` produces the text and
 //! `check` verifies it. `structure` updates kustomizations and rebuilds, with `compare` and `readers` (builds outside
 //! the folder). `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another
@@ -27,16 +28,20 @@ mod equivalent;
 mod erased;
 mod explain;
 mod fields;
+mod generations;
 mod intent;
+mod omission;
 mod outcome;
 mod place;
 mod planner;
 mod policy;
 mod readers;
 mod refuse;
+mod sections;
 mod sensitive;
 mod settle;
 mod structure;
+mod substitution;
 #[cfg(test)]
 mod tests;
 mod texts;
@@ -56,8 +61,10 @@ pub use explain::{
     Change, Difference, Explanation, Explanations, Fix, ShownValue, Supplier, SupplierKind,
 };
 pub use fields::RenderedFolder;
+pub use generations::{ListLive, LiveGenerations, Rename, with_live_generations};
 pub use intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
 pub use model::Applier;
+pub use omission::Omission;
 pub use outcome::{
     Counts, Decision, EncryptReason, EncryptedObject, FileContent, FileEdit, FolderFacts,
     FolderVerdict, Listing, ObjectDecision, Outcome, PlacementSource, Retained, RetainedReason,
@@ -102,6 +109,7 @@ pub fn plan(
     let mut cache = folder.take_cache();
     let can_encrypt = encryption_context.is_some();
     let is_planned = mode != Mode::Inspect;
+    let mut generations = generations::Resolved::default();
     let mut outcome = match folder.accept() {
         Err(issues) => refused(issues, &desired_changes),
         Ok(folder) if is_planned && is_mixed => Outcome {
@@ -114,6 +122,7 @@ pub fn plan(
         Ok(folder) => {
             if is_planned {
                 desired_changes::add_swept(&mut desired_changes, intents, folder);
+                generations = generations::resolve(&mut desired_changes, intents, folder, policy);
             }
             Planner::new(tree, folder, policy, encryption_context, &mut cache)
                 .plan(&desired_changes)?
@@ -129,7 +138,13 @@ pub fn plan(
             can_encrypt,
         };
         outcome.explanations = explain::explain(&outcome, &desired_changes, ground)?;
+        if !outcome.edits.is_empty()
+            && let Ok(folder) = folder.accept()
+        {
+            outcome.renames = generations::renames(tree, folder, &outcome.edits)?;
+        }
     }
+    generations.complete(&mut outcome);
     Ok(outcome)
 }
 

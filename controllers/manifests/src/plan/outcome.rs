@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{ApplierOwner, FileTree, IssueKind, Layout, ReadError, Refusal, RepoPath, ResourceId};
+use model::{FileTree, IssueKind, Layout, ReadError, Refusal, RepoPath, ResourceId};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sops::EncryptedBytes;
@@ -10,7 +10,7 @@ use sops::EncryptedBytes;
 use crate::folder::{Document, Join};
 use crate::kustomize::FILE_NAMES;
 use crate::kustomize::register::RESOURCES;
-use crate::plan::{DecidedActions, Explanations};
+use crate::plan::{DecidedActions, Explanations, Omission, Rename};
 use crate::preview;
 
 /// The result of planning a batch. The same input gives the same bytes, whatever the order of the intents.
@@ -34,6 +34,8 @@ pub struct Outcome {
     pub scaled: Vec<Scaled>,
     /// The builds outside the folder that share a changed file, where the target allows that.
     pub shared_builds: BTreeSet<model::FolderPath>,
+    /// The hashed ConfigMaps that get another name. Empty unless the mode is `Explain`.
+    pub renames: Vec<Rename>,
     /// The details of the refusals, if requested.
     pub explanations: Explanations,
     /// Whether the folder was accepted and nothing builds it or reads it from outside: then an edit of a document
@@ -127,10 +129,10 @@ pub enum Decision {
         /// Why it stays.
         reason: RetainedReason,
     },
-    /// The object belongs to an applier other than the folder's: it is neither written nor treated as missing.
+    /// The object is neither written nor treated as missing.
     LeftOut {
-        /// The owner, as the object names it.
-        owner: ApplierOwner,
+        /// The reason.
+        why: Omission,
     },
     /// Nothing is written for the object.
     Refused(Box<Refusal>),
@@ -279,7 +281,7 @@ pub struct Counts {
     pub removed: usize,
     /// Documents that stay although their object is gone.
     pub retained: usize,
-    /// Objects of another applier.
+    /// Objects that are left out, such as those of another applier.
     pub left_out: usize,
     /// Objects that are not written.
     pub refused: usize,
@@ -421,6 +423,7 @@ impl Outcome {
             encrypted: Vec::new(),
             scaled: Vec::new(),
             shared_builds: BTreeSet::new(),
+            renames: Vec::new(),
             explanations: Explanations::default(),
             is_plain_folder: false,
         }

@@ -2,13 +2,18 @@
 
 use std::sync::Arc;
 
-use model::{DesiredObject, FileEntry, FolderPath, Namespace, ReadError, RepoPath, ResourceId};
+use model::{
+    DesiredObject, FileEntry, FolderPath, Location, Namespace, ReadError, Refusal, RepoPath,
+    ResourceId,
+};
+use serde_json::Value;
 
 use super::edits::Addition;
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
-use crate::folder::is_kustomization;
+use crate::folder::{is_kustomization, renamed};
+use crate::kustomize::Affixes;
 use crate::kustomize::register::governing;
 use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all};
 
@@ -19,6 +24,9 @@ impl Planner<'_, '_> {
         id: &ResourceId,
         object: &Arc<DesiredObject>,
     ) -> Option<Decision> {
+        if let Some(left_out) = self.leave_out_unknown(object) {
+            return Some(left_out);
+        }
         if let Some(root) = self.folder.closed_builds().first() {
             let path = self
                 .folder
@@ -56,14 +64,40 @@ impl Planner<'_, '_> {
             }),
         };
         let value = object.value();
-        let placed = match self
-            .policy
-            .placement
-            .place(Subject::of(object, &value), site)
-        {
-            Ok(placed) => placed,
-            Err(why) => return Some(Decision::refused(why.refusal(id))),
+        let place = |as_id: &ResourceId| {
+            let subject = Subject {
+                id: as_id,
+                ..Subject::of(object, &value)
+            };
+            let placed = self.policy.placement.place(subject, site);
+            placed.map_err(|why| Decision::refused(why.refusal(id)))
         };
+        let mut placed = match place(id) {
+            Ok(placed) => placed,
+            Err(refused) => return Some(refused),
+        };
+        let whole = Value::Object(value.clone());
+        let at = Location {
+            path: placed.path.clone(),
+            line: None,
+            field: None,
+        };
+        if let Some(refusal) = self.refuse_new_template(id, &whole, at) {
+            return Some(Decision::refused(refusal));
+        }
+        let unrenamed = match self.without_renames(id, &whole, &placed.path) {
+            Ok(unrenamed) => unrenamed,
+            Err(refusal) => return Some(Decision::refused(*refusal)),
+        };
+        let name = unrenamed
+            .as_ref()
+            .and_then(|it| it["metadata"]["name"].as_str());
+        if let Some(written) = name.and_then(|name| renamed(id, name)) {
+            placed = match place(&written) {
+                Ok(placed) => placed,
+                Err(refused) => return Some(refused),
+            };
+        }
         if let (Some(root), Some(true)) = (roots.first(), self.policy.placement.use_kustomize())
             && governing(self.folder.graph(), &placed.path, &self.policy.folder).is_none()
         {
@@ -79,7 +113,36 @@ impl Planner<'_, '_> {
             .or_default()
             .insert(id.clone(), object.is_sensitive());
         self.placed.insert(id.clone(), (Arc::clone(object), placed));
+        if let Some(Value::Object(unrenamed)) = unrenamed {
+            self.unrenamed.insert(id.clone(), unrenamed);
+        }
         None
+    }
+
+    /// Returns a new document with its name and references as a file has to spell them, if the build changes any.
+    fn without_renames(
+        &self,
+        id: &ResourceId,
+        live: &Value,
+        path: &RepoPath,
+    ) -> Result<Option<Value>, Box<Refusal>> {
+        let graph = self.folder.graph();
+        let listing = governing(graph, path, &self.policy.folder);
+        let Some(((root, build), listing)) = self.folder.builds().first_key_value().zip(listing)
+        else {
+            return Ok(None);
+        };
+        let affixes = Affixes::between(graph, root, &listing.path.parent(), live);
+        let Some(name) = affixes.strip(id.name.as_str()) else {
+            return Err(Box::new(refuse::name_not_buildable(
+                id,
+                &self.kustomization_of(root),
+                &affixes,
+            )));
+        };
+        let mut value = build.render.with_written_names(live, None);
+        value["metadata"]["name"] = name.into();
+        Ok((value != *live).then_some(value))
     }
 
     /// Gives each path to the new documents that may have it.
@@ -102,7 +165,12 @@ impl Planner<'_, '_> {
                     continue;
                 };
                 let is_bare = self.leaves_namespace_out(&path, &id);
-                let addition = Addition { object, is_bare };
+                let unrenamed = self.unrenamed.remove(&id);
+                let addition = Addition {
+                    object,
+                    is_bare,
+                    unrenamed,
+                };
                 if addition.object.is_sensitive() {
                     if let Some(refusal) = self.create_encrypted(&path, &addition)? {
                         self.decisions.insert(id, Decision::refused(refusal));

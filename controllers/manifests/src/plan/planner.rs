@@ -1,17 +1,19 @@
 //! The steps of a plan over an accepted folder.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{DesiredObject, FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
-
+use serde_json::{Map, Value};
 use sops::EncryptedBytes;
 
 use super::built::{BuildChanges, Changes};
 use super::desired_changes::{DesiredChange, DesiredChanges};
-use super::edits::{Edit, FileWork, NewText, apply, document_at};
+use super::edits::{Edit, FileWork, NewText, apply, apply_in_sections, document_at};
 use super::encrypt::EncryptionContext;
 use super::intent::{DecidedActions, DecidedRemoval, RemovalCause};
+use super::omission::Omission;
 use super::outcome::{
     Decision, EncryptedObject, FileContent, FileEdit, FolderVerdict, ObjectDecision, Outcome,
     Retained, RetainedReason, Scaled,
@@ -25,7 +27,7 @@ use super::wanted::{comparable, scaled, without_namespace};
 use super::{Explanations, bootstrap, check};
 use crate::encoding;
 use crate::fidelity::divergences;
-use crate::folder::{AcceptedFolder, Digest, Document};
+use crate::folder::{AcceptedFolder, Digest, Document, NameTemplate};
 use crate::kustomize::{Cache, Render};
 use crate::placement::{NewDocuments, Placed, Unplaced};
 use crate::yaml::{self, FieldPath};
@@ -54,6 +56,10 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) cache: &'a mut Cache,
     pub(super) newcomers: NewDocuments,
     pub(super) placed: BTreeMap<ResourceId, (Arc<DesiredObject>, Placed)>,
+    /// The content of new documents whose names a build changes.
+    pub(super) unrenamed: BTreeMap<ResourceId, Map<String, Value>>,
+    /// The documents with a token in their identity, computed on demand.
+    pub(super) templates: OnceCell<Vec<NameTemplate<'a>>>,
     pub(super) encrypted: BTreeMap<RepoPath, (ResourceId, EncryptedBytes)>,
     /// The encrypted objects, with reasons.
     pub(super) reasons: Vec<EncryptedObject>,
@@ -88,6 +94,8 @@ impl<'a, 's> Planner<'a, 's> {
             cache,
             newcomers: NewDocuments::new(),
             placed: BTreeMap::new(),
+            unrenamed: BTreeMap::new(),
+            templates: OnceCell::new(),
             encrypted: BTreeMap::new(),
             reasons: Vec::new(),
             uncovered: Vec::new(),
@@ -135,8 +143,8 @@ impl<'a, 's> Planner<'a, 's> {
         if let (Some(applier), Some(owner)) = (&self.policy.applier, object.applier())
             && !applier.owns(owner)
         {
-            let owner = owner.clone();
-            return Ok(Some(Decision::LeftOut { owner }));
+            let why = Omission::OtherApplier(owner.clone());
+            return Ok(Some(Decision::LeftOut { why }));
         }
         let folder = self.folder;
         if let Some((document, other)) = folder.duplicate(id) {
@@ -146,6 +154,12 @@ impl<'a, 's> Planner<'a, 's> {
         }
         let document = folder.find(id);
         if object.is_sensitive() {
+            if let Some(left_out) = self.leave_out_unknown(object) {
+                return Ok(Some(left_out));
+            }
+            if self.matches_its_template(id, object)? {
+                return Ok(Some(Decision::NoChange));
+            }
             if let (None, [made, ..]) = (document, folder.made(id)) {
                 return self.match_base(id, made, object).map(Some);
             }
@@ -199,13 +213,17 @@ impl<'a, 's> Planner<'a, 's> {
         let open = self.texts.open(&document.path)?;
         let held = &*open.value(document);
         self.scaled.extend(scaled(&document.path, held, object));
-        let mut value = comparable(document, held, object, &self.policy.defaults);
+        let mut value = comparable(document, held, object, self.policy);
         if yaml::same(held, &value) {
             return Ok(Decision::NoChange);
         }
         if let Some(divergence) = divergences(held, &value).first() {
             let line = open.line_of(document, &divergence.field);
             let refusal = refuse::token(id, document, line, divergence);
+            return Ok(Decision::refused(refusal));
+        }
+        if let Some(field) = self.new_token(held, &value) {
+            let refusal = refuse::new_token(id, refuse::at_document(document), &field);
             return Ok(Decision::refused(refusal));
         }
         if document.encrypted {
@@ -252,6 +270,14 @@ impl<'a, 's> Planner<'a, 's> {
                 None => return Decision::NoChange,
             },
         };
+        let mut built = folder
+            .made(id)
+            .iter()
+            .filter_map(|made| folder.object(made));
+        let is_generated_secret = built.any(|(_, object)| object.is_generated_secret());
+        if is_generated_secret && cause == RemovalCause::Sweep {
+            return Decision::NoChange;
+        }
         let reason = match (self.policy.prune, cause) {
             (PruneMode::Never, _) => Some(RetainedReason::PruneNever),
             (PruneMode::OnEvent, RemovalCause::Sweep) => Some(RetainedReason::PruneOnEvent),
@@ -262,6 +288,9 @@ impl<'a, 's> Planner<'a, 's> {
         }
         if let Some((document, other)) = folder.duplicate(id) {
             return Decision::refused(refuse::duplicate(id, document, other));
+        }
+        if is_generated_secret {
+            return Decision::refused(refuse::of_object(id, refuse::generated_secret(&path)));
         }
         if document.is_none() && folder.made(id).is_empty() {
             return Decision::refused(refuse::of_object(id, refuse::closed_build(&path)));
@@ -336,6 +365,11 @@ impl<'a, 's> Planner<'a, 's> {
         let open = self.texts.open(path)?;
         let before = open.text.as_deref();
         let documents = self.folder.documents_of(path).unwrap_or_default();
+        if let Some(text) = apply_in_sections(&open, documents, &work)
+            && let Some(text) = encoding::file_text(path, before.unwrap_or_default(), text)
+        {
+            return Ok((Some(FileContent::Plain(text.into_bytes())), BTreeMap::new()));
+        }
         let done = apply(path, &open, documents, work);
         if !check::holds(&open, &done.text, &done.work) {
             let refused = refuse_all(path, documents, done.work, done.refused);
@@ -357,6 +391,7 @@ impl<'a, 's> Planner<'a, 's> {
     }
 
     fn outcome(mut self, desired_changes: &DesiredChanges, edits: Vec<FileEdit>) -> Outcome {
+        self.narrow_token_refusals();
         let decisions = &self.decisions;
         self.scaled.retain(|one| !is_refused(decisions, &one.id));
         self.reasons.retain(|one| !is_refused(decisions, &one.id));
@@ -398,6 +433,7 @@ impl<'a, 's> Planner<'a, 's> {
             encrypted: self.reasons,
             scaled: self.scaled,
             shared_builds: self.shared_builds,
+            renames: Vec::new(),
             explanations: Explanations::default(),
             is_plain_folder: false,
         }

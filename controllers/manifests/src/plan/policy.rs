@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use model::{Applier, FolderPath, Namespace};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::folder::TypeCatalog;
 use crate::placement::Placement;
-use crate::plan::Defaults;
+use crate::plan::{Defaults, LiveGenerations};
 
 /// A target's write settings. Create it with [`Policy::new`] and then set fields, since new settings may be added.
 #[derive(Debug, Clone, PartialEq)]
@@ -36,6 +37,8 @@ pub struct Policy {
     pub bootstrap: bool,
     /// What may be written in a kustomize folder beyond documents and entries.
     pub kustomize: crate::kustomize::WriteOptions,
+    /// What the cluster has of hashed ConfigMaps, beyond the objects of the batch.
+    pub live: LiveGenerations,
 }
 
 impl Policy {
@@ -52,7 +55,16 @@ impl Policy {
             defaults: Defaults::builtin(),
             bootstrap: false,
             kustomize: crate::kustomize::WriteOptions::default(),
+            live: LiveGenerations::default(),
         }
+    }
+
+    /// Whether the `${…}` tokens of an object are patterns. Flux skips an object with this label or annotation.
+    pub(crate) fn keeps_tokens_of(&self, object: &Value) -> bool {
+        let is_disabled = |map: &str| {
+            object["metadata"][map]["kustomize.toolkit.fluxcd.io/substitute"] == "disabled"
+        };
+        self.kustomize.keep_substitutions && !is_disabled("labels") && !is_disabled("annotations")
     }
 }
 

@@ -65,6 +65,13 @@ impl Planner<'_, '_> {
             };
             match self.build_on(&root, changed)? {
                 Ok(after) if makes_the_same(&before, &after) => {}
+                Ok(after) if after.unrendered.assumed > before.unrendered.assumed => {
+                    let problem = "one of its entries would match no rendered object";
+                    return Ok(Some(refuse::broken(
+                        &crate::kustomize::file_in(&root),
+                        problem,
+                    )));
+                }
                 Ok(_) => elsewhere.push(root),
                 Err(problem) => {
                     let kustomization = crate::kustomize::file_in(&root);
@@ -128,6 +135,7 @@ impl Planner<'_, '_> {
 fn makes_the_same(one: &Render, other: &Render) -> bool {
     let pairs = one.objects.iter().zip(&other.objects);
     one.objects.len() == other.objects.len()
+        && one.unrendered.difference(&other.unrendered).is_none()
         && pairs
             .into_iter()
             .all(|(one, other)| one.id == other.id && one.node.says_as(&other.node))

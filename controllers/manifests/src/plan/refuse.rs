@@ -9,6 +9,7 @@ use model::{
 
 use crate::fidelity::Divergence;
 use crate::folder::{Document, Shadow, most};
+use crate::kustomize::Affixes;
 use crate::kustomize::register::{RESOURCES, Unlistable};
 use crate::yaml::{EditError, FieldPath};
 
@@ -101,7 +102,24 @@ pub(crate) fn token_in(
         issue: Some(IssueKind::RenderDoesNotMatchLive),
         actor: Actor::Platform,
         message: format!("{field} of {id} contains a substitution token, and {live}"),
-        remedy: format!("mirror a folder that is applied without substitution, or {action}"),
+        remedy: format!("set spec.substitutions: Keep if the applier substitutes it, or {action}"),
+        ..edit_refusal(id, at)
+    }
+}
+
+/// A write would add a token, which the applier would replace.
+pub(crate) fn new_token(id: &ResourceId, at: Location, field: &FieldPath) -> Refusal {
+    let at = Location {
+        field: Some(field.to_string()),
+        ..at
+    };
+    Refusal {
+        issue: Some(IssueKind::RenderDoesNotMatchLive),
+        message: format!(
+            "{field} of {id} would get a new substitution token, which the applier would replace"
+        ),
+        remedy: "make this change in Git, and write $${…} for a token that is meant literally"
+            .to_owned(),
         ..edit_refusal(id, at)
     }
 }
@@ -345,6 +363,53 @@ pub(crate) fn sensitive_base(path: &RepoPath) -> Refusal {
         path,
         format!("it is supplied by {path}, a file outside of the folder, which is never written"),
         "change that file with sops",
+    )
+}
+
+/// A generated Secret differs or is gone. Its inputs are plaintext, or encrypted in a form that we do not write.
+pub(crate) fn generated_secret(kustomization: &RepoPath) -> Refusal {
+    of_build(
+        IssueKind::NonEditableDocument,
+        kustomization,
+        format!(
+            "it comes from a secretGenerator in {kustomization}, whose inputs are never written"
+        ),
+        "change the generator by hand, or replace it with a Secret that sops encrypts",
+    )
+}
+
+/// It is not known which generation of a hashed object is the current one.
+pub(crate) fn ambiguous_generation(
+    id: &ResourceId,
+    kustomization: &RepoPath,
+    problem: &str,
+    remedy: &str,
+) -> Refusal {
+    let message =
+        format!("cannot tell which generation of this hashed object is current: {problem}");
+    of_object(
+        id,
+        of_build(
+            IssueKind::AmbiguousGeneration,
+            kustomization,
+            message,
+            remedy,
+        ),
+    )
+}
+
+/// No document builds to the name of a new object.
+pub(crate) fn name_not_buildable(
+    id: &ResourceId,
+    kustomization: &RepoPath,
+    affixes: &Affixes,
+) -> Refusal {
+    let form = format!("{}NAME{}", affixes.prefix, affixes.suffix);
+    let message = format!("{kustomization} builds only names of the form {form}");
+    let remedy = "create the object with such a name, or mirror it into another folder";
+    of_object(
+        id,
+        of_build(IssueKind::NameNotBuildable, kustomization, message, remedy),
     )
 }
 

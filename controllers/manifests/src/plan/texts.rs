@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
+use super::sections::Sections;
 use crate::encoding::{self, Utf16};
 use crate::folder::Document;
 
@@ -29,8 +30,9 @@ pub(crate) struct Texts<'a> {
 pub(crate) struct OpenFile {
     /// The text, or `None` where there is no file.
     pub(crate) text: Option<String>,
-    /// Its parsed documents.
-    pub(crate) values: Vec<Value>,
+    /// Its parsed documents, computed on demand.
+    values: OnceLock<Vec<Value>>,
+    pub(super) sections: Sections,
     /// The lines of their fields, computed on demand.
     places: OnceLock<Option<FieldLines>>,
 }
@@ -40,17 +42,26 @@ impl OpenFile {
         let Some(text) = encoding::manifest_text(path, bytes).map(Cow::into_owned) else {
             return Self::default();
         };
-        let values = yaml::values(&text).unwrap_or_default();
         Self {
+            sections: Sections::of(&text),
             text: Some(text),
-            values,
-            places: OnceLock::new(),
+            ..Self::default()
         }
+    }
+
+    /// Returns the values of all documents.
+    pub(crate) fn values(&self) -> &[Value] {
+        let parse = || yaml::values(self.text.as_deref()?).ok();
+        self.values.get_or_init(|| parse().unwrap_or_default())
     }
 
     /// Returns the value of a document; null if the file does not have it.
     pub(crate) fn value(&self, document: &Document) -> Cow<'_, Value> {
-        document.position().get(&self.values).unwrap_or_default()
+        let text = self.text.as_deref().filter(|_| self.values.get().is_none());
+        match text.and_then(|text| self.sections.find(text, document)) {
+            Some((_, value)) => Cow::Owned(value),
+            None => document.position().get(self.values()).unwrap_or_default(),
+        }
     }
 
     /// Returns the line of a field of a document, or of the nearest thing above it that is written.

@@ -39,7 +39,11 @@ fn api_version(folder: AcceptedFolder<'_>, id: &ResourceId) -> Option<String> {
     if let Some(document) = folder.find(id) {
         return Some(document.api_version.to_string());
     }
-    let (_, built) = folder.object(folder.made(id).first()?)?;
+    let (_, built) = folder.object(
+        folder
+            .made(folder.family(id).first().unwrap_or(id))
+            .first()?,
+    )?;
     Some(
         built
             .node

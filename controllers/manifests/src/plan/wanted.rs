@@ -16,8 +16,11 @@ use serde_json::{Map, Value};
 use super::defaults::Defaults;
 use super::dependent::{Whole, mirrored_labels};
 use super::outcome::Scaled;
+use super::policy::Policy;
 use super::settle::{Cursor, counterparts, settle};
+use crate::fidelity::{keep_rendered, keep_tokens};
 use crate::folder::Document;
+use crate::kustomize::Rendered;
 use crate::yaml;
 
 /// Finalizers that Kubernetes itself puts beside those of a person.
@@ -66,6 +69,8 @@ pub(super) fn wanted_whole(
     if let Some(version) = document.get("apiVersion") {
         value["apiVersion"] = version.clone();
     }
+    // A build may add a prefix, a suffix or a content hash to the name.
+    copy(document, &mut value, &["metadata", "name"]);
     if desired.id().namespace.is_none() {
         // A namespace on a cluster-scoped document has no effect; it is the person's.
         copy(document, &mut value, &["metadata", "namespace"]);
@@ -96,13 +101,31 @@ pub(crate) fn comparable(
     document: &Document,
     held: &Value,
     desired: &DesiredObject,
-    defaults: &Defaults,
+    policy: &Policy,
 ) -> Value {
-    let value = wanted(held, desired, defaults);
+    let mut value = wanted(held, desired, &policy.defaults);
+    if policy.keeps_tokens_of(held) {
+        keep_tokens(held, &mut value);
+    }
     if document.has_namespace() {
         value
     } else {
         without_namespace(value)
+    }
+}
+
+/// Like [`comparable`], for a rendered object whose value is `held`. Content hashes stay those of the build.
+pub(crate) fn comparable_built(
+    rendered: &Rendered,
+    held: &Value,
+    desired: &DesiredObject,
+    policy: &Policy,
+) -> Value {
+    let mut value = wanted(held, desired, &policy.defaults);
+    keep_rendered(&rendered.node, &mut value, policy.keeps_tokens_of(held));
+    match rendered.namespace() {
+        Some(_) => value,
+        None => without_namespace(value),
     }
 }
 

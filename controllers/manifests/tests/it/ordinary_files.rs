@@ -358,3 +358,31 @@ fn a_shared_base_is_protected_whatever_its_readers_use() {
         assert_eq!(refusal.issue, Some(IssueKind::WriteFanIn), "{reader}");
     }
 }
+
+#[test]
+fn documents_of_a_large_file_are_edited_like_those_of_a_small_one() {
+    let file = |count: usize, level: &str, separator: &str| {
+        let document = |at: usize| {
+            let level = if [0, 7, count - 1].contains(&at) {
+                level
+            } else {
+                "info"
+            };
+            format!(
+                "# {}\n{}",
+                "-".repeat(500),
+                map(&format!("app-{at}"), level)
+            )
+        };
+        (0..count).map(document).collect::<Vec<_>>().join(separator)
+    };
+    // With a comment after it, the separator does not split the file.
+    for separator in ["---\n", "---\n---\n", "--- # next\n"] {
+        let mut bed = Bed::new().with(FILE, &file(600, "info", separator));
+        bed.apply(&[0, 7, 599].map(|at| bed.upsert(&map(&format!("app-{at}"), "debug"))));
+        assert!(
+            bed.text(FILE) == file(600, "debug", separator),
+            "{separator}"
+        );
+    }
+}

@@ -85,7 +85,7 @@ pub fn prune(target: &GitTarget) -> manifests::PruneMode {
 
 /// Reads what may be written in a kustomize folder.
 pub fn kustomize(target: &GitTarget) -> manifests::kustomize::WriteOptions {
-    use crds::git_target::{PatchMode, SharedFiles};
+    use crds::git_target::{PatchMode, SharedFiles, Substitutions};
     use manifests::kustomize::{PatchMode as Mode, WriteOptions};
     let settings = target.spec.kustomize.clone().unwrap_or_default();
     WriteOptions {
@@ -95,6 +95,7 @@ pub fn kustomize(target: &GitTarget) -> manifests::kustomize::WriteOptions {
             Some(PatchMode::Author) => Mode::Author,
         },
         edit_shared_files: settings.shared_files == Some(SharedFiles::Edit),
+        keep_substitutions: target.spec.substitutions == Some(Substitutions::Keep),
     }
 }
 

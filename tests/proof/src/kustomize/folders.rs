@@ -16,6 +16,8 @@ pub fn repository(rng: &mut Rng) -> Files {
     let mut files = Files::new();
     // The folders that no kustomization reads yet, with the objects below them.
     let mut unread: Vec<(String, Vec<Known>)> = Vec::new();
+    // The name of a ConfigMap that a base generates.
+    let mut generated = None;
     // From the lowest base up, so that a kustomization knows what is below it.
     for at in (0..=bases).rev() {
         let folder = match at {
@@ -38,10 +40,11 @@ pub fn repository(rng: &mut Rng) -> Files {
         let mut objects = objects.concat();
         made.bases(&below);
         made.resources(&mut objects, bases == 0);
-        made.generators();
+        made.generators(&mut generated);
         made.component(&objects);
         made.patches(&objects);
         made.entries(&objects);
+        made.copies(&objects);
         made.write();
         unread.push((folder, objects));
     }
@@ -109,12 +112,23 @@ impl Kustomization<'_> {
         }
     }
 
-    fn generators(&mut self) {
+    fn generators(&mut self, generated: &mut Option<&'static str>) {
         if !self.rng.once_in(3) {
             return;
         }
-        let name = self.rng.one(&["made", "also", "more", "config"]);
+        let is_secret = self.rng.once_in(5);
+        let merged = generated.filter(|_| self.folder == ROOT && !is_secret);
+        // Documents refer to the last two.
+        let name = merged.unwrap_or_else(|| self.rng.one(&["made", "config", NAMES[0], NAMES[1]]));
         let mut entry = Written::map([("name", Written::bare(name))]);
+        if merged.is_some() {
+            entry.set(
+                "behavior",
+                Written::bare(self.rng.one(&["merge", "replace"])),
+            );
+        } else if !is_secret {
+            *generated = Some(name);
+        }
         if self.rng.once_in(2) {
             let items = ["a=1", "b='two'", "c= three "].map(Written::quoted);
             entry.set("literals", Written::List(items.into()));
@@ -130,8 +144,17 @@ impl Kustomization<'_> {
         if self.rng.once_in(3) {
             entry.set("namespace", Written::bare("space"));
         }
-        self.put("configMapGenerator", Written::List(vec![entry]));
-        let mut options = Written::map([("disableNameSuffixHash", Written::plain("true", true))]);
+        let field = if is_secret {
+            "secretGenerator"
+        } else {
+            "configMapGenerator"
+        };
+        self.put(field, Written::List(vec![entry]));
+        let is_bare = self.rng.once_in(3);
+        let mut options = Written::map([(
+            "disableNameSuffixHash",
+            Written::plain(&is_bare.to_string(), is_bare),
+        )]);
         if self.rng.once_in(3) {
             options.set("labels", Written::map([("made", Written::bare("here"))]));
         }
@@ -259,6 +282,12 @@ impl Kustomization<'_> {
             let namespace = self.rng.one(&["space", "new"]);
             self.put("namespace", Written::bare(namespace));
         }
+        for (key, texts) in [("namePrefix", ["a-", "b-"]), ("nameSuffix", ["-y", "-z"])] {
+            if self.rng.once_in(6) {
+                let text = self.rng.one(&texts);
+                self.put(key, Written::quoted(text));
+            }
+        }
         for key in ["commonLabels", "commonAnnotations"] {
             if self.rng.once_in(5) {
                 let pairs = self.pairs();
@@ -293,6 +322,51 @@ impl Kustomization<'_> {
                 ("count", Written::number(self.rng.below(4))),
             ]);
             self.put("replicas", Written::List(vec![entry]));
+        }
+    }
+
+    /// Adds a replacement or a var that copies the name of an object into annotations.
+    fn copies(&mut self, objects: &[Known]) {
+        let (Some(source), Some(target)) = (self.rng.pick(objects), self.rng.pick(objects)) else {
+            return;
+        };
+        let mut named = Written::map([
+            ("kind", Written::bare(source.kind.kind)),
+            ("name", Written::bare(source.name)),
+        ]);
+        if self.rng.once_in(6) {
+            let target = Written::map([
+                (
+                    "select",
+                    Written::map([("kind", Written::bare(target.kind.kind))]),
+                ),
+                (
+                    "fieldPaths",
+                    Written::List(vec![Written::bare("metadata.annotations.copied")]),
+                ),
+                (
+                    "options",
+                    Written::map([("create", Written::plain("true", true))]),
+                ),
+            ]);
+            let replacement =
+                Written::map([("source", named), ("targets", Written::List(vec![target]))]);
+            self.put("replacements", Written::List(vec![replacement]));
+        } else if self.rng.once_in(5)
+            && self
+                .entries
+                .iter()
+                .all(|(key, _)| key != "commonAnnotations")
+        {
+            let name = self.folder.to_uppercase();
+            named.set("version", Written::bare(source.kind.version));
+            named.set("group", Written::quoted(source.kind.group));
+            let var = Written::map([("name", Written::bare(&name)), ("objref", named)]);
+            self.put("vars", Written::List(vec![var]));
+            self.put(
+                "commonAnnotations",
+                Written::map([("used", Written::quoted(&format!("by $({name})")))]),
+            );
         }
     }
 

@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::kustomize::Render;
-use manifests::kustomize::node::{Content, FileId, ImagePart, ImageParts, Node, Site, Supplier};
+use manifests::kustomize::node::{
+    Content, Derived, FileId, ImagePart, ImageParts, Node, Piece, PieceSource, Site, Supplier,
+};
 use serde_json::Value;
 
 use super::archive::Files;
@@ -23,6 +25,8 @@ pub struct Mutation {
     pub files: Files,
     /// The values that name the input as their supplier.
     pub supplied: BTreeSet<Leaf>,
+    /// The values that contain a content hash, which follows any input of its object.
+    pub hashed: BTreeSet<Leaf>,
 }
 
 /// An input that can be changed without a value being found in another place afterwards.
@@ -59,8 +63,17 @@ const IDENTIFYING: [&str; 15] = [
 pub fn mutations(files: &Files, render: &Render) -> Vec<Mutation> {
     let mut suppliers: BTreeMap<Input, BTreeSet<Leaf>> = BTreeMap::new();
     let mut kept: BTreeSet<Input> = BTreeSet::new();
+    let mut hashed = BTreeSet::new();
     for (index, object) in render.objects.iter().enumerate() {
         visit(&object.node, String::new(), &mut |pointer, supplier| {
+            if matches!(supplier, Supplier::Derived(derived) if derived.pieces.iter().any(|it| it.source == PieceSource::Hash))
+            {
+                hashed.insert((index, pointer.to_owned()));
+            }
+            if let Supplier::Derived(derived) = supplier {
+                // What a transformer overwrote may say what it looks for.
+                kept.extend(inputs(&derived.over));
+            }
             for input in inputs(supplier) {
                 let leaf = (index, pointer.to_owned());
                 suppliers.entry(input).or_default().insert(leaf);
@@ -73,7 +86,7 @@ pub fn mutations(files: &Files, render: &Render) -> Vec<Mutation> {
     suppliers.retain(|input, _| !kept.contains(input));
     let mutations = suppliers
         .into_iter()
-        .filter_map(|(input, supplied)| mutation(files, render, input, supplied));
+        .filter_map(|(input, supplied)| mutation(files, render, input, (supplied, hashed.clone())));
     mutations.collect()
 }
 
@@ -81,7 +94,7 @@ fn mutation(
     files: &Files,
     render: &Render,
     input: Input,
-    supplied: BTreeSet<Leaf>,
+    (supplied, hashed): (BTreeSet<Leaf>, BTreeSet<Leaf>),
 ) -> Option<Mutation> {
     let file = match input {
         Input::Scalar(site) | Input::Pair(site) => site.file,
@@ -105,6 +118,7 @@ fn mutation(
         title: format!("{input:?} in {path}"),
         files,
         supplied,
+        hashed,
     })
 }
 
@@ -176,6 +190,13 @@ fn inputs(supplier: &Supplier) -> Vec<Input> {
         Supplier::Literal(site) | Supplier::EnvLine(site) => vec![Input::Pair(*site)],
         Supplier::Content(file) => vec![Input::Content(*file)],
         Supplier::Image(parts) => of_parts(parts),
+        Supplier::Derived(derived) => {
+            let of_piece = |piece: &Piece| match &piece.source {
+                PieceSource::Input(input) => inputs(&input.supplier),
+                _ => Vec::new(),
+            };
+            derived.pieces.iter().flat_map(of_piece).collect()
+        }
         Supplier::Synthesised => Vec::new(),
     }
 }
@@ -194,8 +215,16 @@ fn is_identifying(pointer: &str, supplier: &Supplier) -> bool {
     match supplier {
         // What a transformer writes into such a field is written into all of them.
         Supplier::Namespace(_) => false,
+        // Another text would lack the var or the delimiter.
+        Supplier::Derived(derived) if derived.pieces.len() > 1 || is_part(derived) => true,
         _ => pointer.split('/').any(|key| IDENTIFYING.contains(&key)),
     }
+}
+
+/// Whether a derived value is only a part of its input.
+fn is_part(derived: &Derived) -> bool {
+    let mut sources = derived.pieces.iter().map(|piece| &piece.source);
+    sources.any(|source| matches!(source, PieceSource::Input(input) if !input.before.is_empty() || !input.after.is_empty()))
 }
 
 /// Writes another scalar of the same kind to where one starts.

@@ -114,7 +114,12 @@ fn encoded<S: Serializer>(files: &Files, serializer: S) -> Result<S::Ok, S::Erro
 
 /// Takes out the line breaks that kustomize puts into long binary values and the API server takes out again.
 fn without_line_breaks(object: &mut Value) {
-    let Some(Value::Object(binary)) = object.get_mut("binaryData") else {
+    let field = if object["kind"] == "Secret" {
+        "data"
+    } else {
+        "binaryData"
+    };
+    let Some(Value::Object(binary)) = object.get_mut(field) else {
         return;
     };
     for value in binary.values_mut() {

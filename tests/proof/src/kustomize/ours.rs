@@ -12,7 +12,33 @@ use super::archive::Files;
 /// Returns why it is not rendered, in words.
 pub fn render(files: &Files, folder: &str) -> Result<Render, String> {
     let tree = tree(files)?;
-    build(tree.tree(), &root(folder)?).map_err(|error| told(&error))
+    let render = build(tree.tree(), &root(folder)?).map_err(|error| told(&error))?;
+    match render.unrendered.inputs.first() {
+        Some(input) => Err(format!(
+            "remote-base or another input is not rendered: {}",
+            input.kind.as_str()
+        )),
+        None => Ok(render),
+    }
+}
+
+/// Renders a folder apart from its charts, remote files and plugins.
+///
+/// # Errors
+/// Returns why it is not rendered, in words.
+pub fn render_open(files: &Files, folder: &str) -> Result<Render, String> {
+    build(tree(files)?.tree(), &root(folder)?).map_err(|error| told(&error))
+}
+
+/// Removes the content hashes of some builds from objects.
+pub fn without_hashes(objects: &[Value], renders: &[&Render]) -> Vec<Value> {
+    let mut text = Value::from(objects).to_string();
+    for object in renders.iter().flat_map(|render| &render.objects) {
+        if let Some(stem) = &object.stem {
+            text = text.replace(&object.id.name[stem.len()..], "");
+        }
+    }
+    serde_json::from_str(&text).unwrap_or_default()
 }
 
 /// Says whether every kustomization that a folder reads is content with the files of its own folder.

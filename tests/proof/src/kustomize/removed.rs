@@ -11,7 +11,7 @@ use manifests::kustomize::change::ObjectKey;
 use manifests::kustomize::remove::{
     Changes, Removed, RemovedObject, generated, inherited, orphans, restore, without_orphans,
 };
-use manifests::kustomize::{Cache, Render, Rendered, build, graph};
+use manifests::kustomize::{BuildError, Cache, Render, Rendered, build, graph};
 use model::{FilesInMemory, FolderPath, Refusal};
 
 use super::archive::{self, Files};
@@ -130,6 +130,17 @@ impl Removal {
             Err(refusal) => return Ok(Err(refusal)),
         };
         let without = changed(&self.files, &changes);
+        // The planner refuses a removal that breaks the build, such as that of the source of a var.
+        if let Err(BuildError::Refused(issues)) = build(
+            ours::tree(&without).map_err(anyhow::Error::msg)?.tree(),
+            &root,
+        ) && let Some(issue) = issues.iter().find(|issue| {
+            ["the var ", "its source ", "matches no"]
+                .iter()
+                .any(|it| issue.message.contains(it))
+        }) {
+            return Ok(Err(issue.refusal()));
+        }
         let back = match self.way {
             Way::Patch => Some(self.restored(&without, &root, &render.objects[at])?),
             Way::Generator => None,

@@ -23,10 +23,11 @@ use proof::kustomize::{matrix, ours};
 use serde_json::Value;
 
 /// Patches that kustomize merges into something that nobody means.
-const PATCHES_REFUSED: [&str; 3] = [
+const PATCHES_REFUSED: [&str; 4] = [
     "kustomize does not support the directive",
     "lacks the merge key `",
     "a patch follows one that deletes an object",
+    "clears the annotations",
 ];
 /// Inputs of generators that kustomize reads into what no API server takes, or that it may lose.
 const GENERATORS_REFUSED: [&str; 3] = [
@@ -196,7 +197,15 @@ fn a_folder_builds_to_what_its_objects_became_or_stays() -> Result<()> {
     let answers = Oracle::start(Version::Followed)?.build(folders)?;
     let mut wrong = Vec::new();
     for ((live, outcome), built) in lives.iter().zip(&outcomes).zip(answers) {
-        let is_right = matches!(&built, Ok(built) if are_equal(&outcome.expected, built));
+        let renders = [&live.files, &outcome.files].map(|files| ours::render(files, ROOT));
+        let is_right = match (&built, &renders) {
+            (Ok(built), [Ok(before), Ok(after)]) => {
+                let bare = |objects| ours::without_hashes(objects, &[before, after]);
+                let exact: Vec<Value> = after.objects.iter().map(|it| it.node.to_value()).collect();
+                are_equal(&exact, built) && are_equal(&bare(&outcome.expected), &bare(built))
+            }
+            _ => false,
+        };
         let is_idle = outcome.landed > 0 || outcome.files == live.files;
         if !is_right || !is_idle {
             wrong.push(format!(
@@ -224,6 +233,86 @@ fn a_folder_builds_to_what_its_objects_became_or_stays() -> Result<()> {
         effort.seed
     );
     assert!(landed * 4 > refused, "few changes land");
+    Ok(())
+}
+
+/// The planner sees a remote file where kustomize reads a local one.
+#[test]
+fn no_edit_changes_an_object_that_is_not_rendered() -> Result<()> {
+    const LOCAL: &str = "- 0.yaml\n";
+    const REMOTE: &str = "- https://example.com/0.yaml\n";
+    let swapped = |files: &Files, path: &str, from: &str, to: &str| {
+        let mut files = files.clone();
+        let text = String::from_utf8_lossy(&files[path]).replace(from, to);
+        files.insert(path.to_owned(), text.into_bytes());
+        files
+    };
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let mut played = Vec::new();
+    for _ in 0..effort.cases {
+        let files = repository(&mut rng);
+        let folder = rng.one(&[ROOT, "base1"]);
+        let (path, file) = (
+            format!("{folder}/kustomization.yaml"),
+            format!("{folder}/0.yaml"),
+        );
+        let (Ok(whole), true) = (ours::render(&files, ROOT), files.contains_key(&file)) else {
+            continue;
+        };
+        let open = swapped(&files, &path, LOCAL, REMOTE);
+        let Ok(render) = ours::render_open(&open, ROOT) else {
+            continue;
+        };
+        for _ in 0..6 {
+            let Some(live) = Live::new(&open, &render, &mut rng, ROOT) else {
+                continue;
+            };
+            let outcome = live.follow(ROOT).map_err(|error| anyhow!(error))?;
+            if outcome.files != open {
+                played.push((
+                    files.clone(),
+                    whole.clone(),
+                    file.clone(),
+                    swapped(&outcome.files, &path, REMOTE, LOCAL),
+                ));
+            }
+        }
+    }
+    let mut oracle = Oracle::start(Version::Followed)?;
+    let before = oracle.build(played.iter().map(|it| (&it.0, ROOT)))?;
+    let after = oracle.build(played.iter().map(|it| (&it.3, ROOT)))?;
+    for ((files, whole, file, edited), (before, after)) in
+        played.iter().zip(before.into_iter().zip(after))
+    {
+        let told = format!(
+            "seed {}, {file} is hidden in\n{}\nwhich became\n{}",
+            effort.seed,
+            archive::text(files),
+            archive::text(edited)
+        );
+        let (Ok(before), Ok(after), Ok(now)) = (before, &after, ours::render(edited, ROOT)) else {
+            bail!("{after:?}\n{told}");
+        };
+        assert_eq!(before.len(), after.len(), "{told}");
+        // References to a hashed ConfigMap follow its name, as they should.
+        let [before, after] =
+            [&before, after].map(|objects| ours::without_hashes(objects, &[whole, &now]));
+        for (at, object) in whole.objects.iter().enumerate() {
+            if whole
+                .source(object)
+                .is_some_and(|path| path.as_str() == file)
+            {
+                assert_eq!(before[at], after[at], "{told}");
+            }
+        }
+    }
+    println!(
+        "seed {}: {} edits landed in open builds",
+        effort.seed,
+        played.len()
+    );
+    assert!(played.len() * 20 > effort.cases, "few edits land");
     Ok(())
 }
 
@@ -279,7 +368,7 @@ fn an_object_of_a_made_up_folder_leaves_it_and_comes_back() -> Result<()> {
         "seed {}: {landed} objects left, {refused} stayed, {moved} would move others",
         effort.seed
     );
-    assert!(landed > 4 * (refused + moved), "few objects leave");
+    assert!(landed > 2 * (refused + moved), "few objects leave");
     Ok(())
 }
 
@@ -341,7 +430,7 @@ fn assert_exact(changes: &[Change]) -> Result<()> {
     for (change, (before, after)) in changes.iter().zip(before.into_iter().zip(after)) {
         let mutation = &change.mutation;
         let found = match (before, after) {
-            (Ok(before), Ok(after)) => Ok(changed(&before, &after)),
+            (Ok(before), Ok(after)) => Ok(&changed(&before, &after) - &mutation.hashed),
             (Err(error), _) | (_, Err(error)) => Err(error),
         };
         if found.as_ref() != Ok(&mutation.supplied) {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use model::{FileTree, FolderPath, RepoPath};
 use serde_json::{Map, Value, json};
 
-use super::delta::{Delta, deltas};
+use super::delta::{Delta, Difference, Item, deltas};
 use super::route::Router;
 use super::target::{DesiredValue, Edit, FileLocation, Target};
 use super::{DesiredChange, in_place, overrides, position, route_changes, text};
@@ -80,7 +80,7 @@ impl<'a> Author<'a> {
         let object = &render.objects[at];
         // Nothing that is or should be encrypted goes into a patch.
         let is_secret = object.id.kind == "Secret" || object.node.get("sops").is_some();
-        let Some(id) = alone(object, render, reader).filter(|_| !is_secret) else {
+        let Some(id) = alone(object, render).filter(|_| !is_secret) else {
             return Ok(None);
         };
         let mut loader = Loader::new(tree, cache);
@@ -123,7 +123,20 @@ impl<'a> Author<'a> {
             return Ok(None);
         };
         let wanted = in_place(&desired.wanted, object, &desired.object);
-        let all = deltas(&object.node, &wanted);
+        let wanted = base.with_written_names(&wanted, Some(object));
+        let all = deltas(object.written(), &wanted);
+        // The live value of what is secret or not known must not be written, also not as part of a new item.
+        let is_opaque = |delta: &Delta<'_>| match delta.difference {
+            Difference::Other(node, _) | Difference::Removed(node) => node.is_opaque(),
+            Difference::Items(list, ref items) => {
+                let mut old = list.items().unwrap_or_default().iter().enumerate();
+                old.any(|(at, item)| item.is_opaque() && !items.contains(&Item::Kept(at)))
+            }
+            Difference::Added(_) => false,
+        };
+        if all.iter().any(is_opaque) {
+            return Ok(None);
+        }
         // The patch takes as little as possible: what cannot be edited, then also what shared patches supply, then all.
         let mut selections: Vec<Vec<&Delta<'_>>> = Vec::new();
         for mode in [PatchMode::Edit, PatchMode::ReadOnly] {
@@ -160,7 +173,7 @@ impl<'a> Author<'a> {
         selected: &[&Delta<'_>],
         cache: &mut Cache,
     ) -> Result<Vec<Files>, BuildError> {
-        let object = &base.objects[self.at].node;
+        let object = base.objects[self.at].written();
         let mut candidates = Vec::new();
         if self.own.is_none() {
             candidates.extend(self.extend_existing(selected, cache)?);
@@ -186,7 +199,9 @@ impl<'a> Author<'a> {
             Some(own) => own.file.is_none(),
             None => listed.peek().is_some() && listed.all(|patch| patch.entry.inline.is_some()),
         };
-        for patch in merge.iter().chain([&operations]) {
+        // Operations test old values.
+        let operations = Some(&operations).filter(|_| !object.is_opaque());
+        for patch in merge.iter().chain(operations) {
             if is_inline {
                 candidates.extend(self.with_patch(Some(patch), true));
             }
@@ -222,7 +237,7 @@ impl<'a> Author<'a> {
         )?;
         let extended = overrides::merge_into(
             patch.to_value(),
-            &self.render.objects[self.at].node,
+            self.render.objects[self.at].written(),
             selected,
         );
         let (Some(extended), Some((file, written))) = (extended, router.in_patch(site)?) else {
@@ -309,7 +324,7 @@ impl<'a> Author<'a> {
             .render
             .objects
             .iter()
-            .filter_map(|object| known(object, &self.reader).next());
+            .filter_map(|object| known(object).next());
         let others: Vec<&Id> = others.filter(|other| **other != self.id).collect();
         let suffix = if patch.is_operations { "ops" } else { "patch" };
         let name = format!(
@@ -344,8 +359,13 @@ impl<'a> Author<'a> {
         let mut pairs = self.render.objects.iter().zip(&render.objects).enumerate();
         let others_stay = self.render.objects.len() == render.objects.len()
             && pairs.all(|(at, (old, new))| {
-                old.id == new.id && (at == self.at || old.node.says_as(&new.node))
-            });
+                old.stable_id() == new.stable_id() && (at == self.at || new.is_unchanged_since(old))
+            })
+            && self
+                .render
+                .unrendered
+                .difference(&render.unrendered)
+                .is_none();
         if !others_stay {
             return Ok(None);
         }

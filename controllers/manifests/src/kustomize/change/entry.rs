@@ -9,6 +9,7 @@ use super::target::{DesiredValue, Part, Written};
 use crate::kustomize::image_reference::ImageReference;
 use crate::kustomize::images::is_place;
 use crate::kustomize::parse::Kustomization;
+use crate::kustomize::remove::known;
 use crate::kustomize::replicas::KINDS;
 use crate::yaml::Step;
 
@@ -29,7 +30,11 @@ impl Route<'_, '_> {
             if wanted.as_u64().is_none() {
                 return Ok(false);
             }
-            let name = self.object.id.name.clone();
+            let name = known(self.object)
+                .next()
+                .unwrap_or(&self.object.id)
+                .name
+                .clone();
             let entry = json!({"name": name, "count": wanted});
             self.put_entry("replicas", name, entry);
             return Ok(true);
@@ -44,8 +49,8 @@ impl Route<'_, '_> {
             return Ok(false);
         };
         let reader = self.router.graph.get(self.router.root);
-        let known = reader.and_then(|it| image_entry(&it.kustomization, &before.name));
-        match known {
+        let existing = reader.and_then(|it| image_entry(&it.kustomization, &before.name));
+        match existing {
             Some(at) => {
                 for (key, value) in keys {
                     let way = ["images"].map(|key| Step::Key(key.to_owned())).to_vec();
@@ -69,7 +74,7 @@ impl Route<'_, '_> {
         self.say(target, DesiredValue::Value(entry));
     }
 
-    fn in_root(&self, way: Vec<Step>, part: Part) -> (RepoPath, Written) {
+    pub(super) fn in_root(&self, way: Vec<Step>, part: Part) -> (RepoPath, Written) {
         let document = 0;
         let written = Written {
             document,
@@ -94,7 +99,10 @@ fn is_image(kind: &str, way: &[Step]) -> bool {
 }
 
 /// Returns the entry keys that turn one image reference into the other, or `None` if no entry can.
-fn keys_for(before: &ImageReference, after: &ImageReference) -> Option<Vec<(String, Value)>> {
+pub(super) fn keys_for(
+    before: &ImageReference,
+    after: &ImageReference,
+) -> Option<Vec<(String, Value)>> {
     let mut keys = Vec::new();
     let mut put = |key: &str, value: &str| keys.push((key.to_owned(), Value::from(value)));
     if before.name != after.name {

@@ -1,7 +1,7 @@
 //! Writes changes of generated objects back to the generator's inputs.
 
 use model::{Location, RepoPath};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::delta::Difference;
 use super::refuse;
@@ -14,6 +14,8 @@ use crate::kustomize::generator::edit::{
 };
 use crate::kustomize::node::{FileId, Node, Site, Supplier};
 use crate::kustomize::parse::ConfigMapEntry;
+use crate::kustomize::remove::alone;
+use crate::kustomize::{PatchMode, supplier};
 use crate::yaml::Step;
 
 impl Route<'_, '_> {
@@ -47,7 +49,7 @@ impl Route<'_, '_> {
                 self.new_keys(way, fields)
             }
             _ => {
-                let supplier = below(&self.object.node, way).map(|node| node.supplier.clone());
+                let supplier = below(self.object.written(), way).map(|node| node.supplier.clone());
                 let supplier = supplier.unwrap_or(Supplier::Entry(self.entry_site()));
                 Err(self.foreign(&supplier, way)?)
             }
@@ -63,24 +65,88 @@ impl Route<'_, '_> {
 
     /// Changes or removes the value of a key.
     fn value(&mut self, way: &[Step], node: &Node, wanted: Option<&Value>) -> Result<(), Stop> {
+        let site = supplier::site(&node.supplier).map(|(_, site)| site);
+        match (wanted, &node.supplier) {
+            (Some(wanted), _)
+                if site.is_some_and(|site| !self.router.is_writable(site))
+                    && self.merge_key(way, wanted)? =>
+            {
+                Ok(())
+            }
+            (Some(wanted), Supplier::Document(_)) => {
+                self.document_value(way, &node.supplier, wanted.clone())
+            }
+            _ => self.generator_value(way, &node.supplier, wanted),
+        }
+    }
+
+    /// Sets a key of a base's ConfigMap by a `merge` entry of the root. Returns whether the target allows that and a
+    /// literal suits the value.
+    fn merge_key(&mut self, way: &[Step], value: &Value) -> Result<bool, Stop> {
+        let root = self.router.root_path().clone();
+        let is_allowed =
+            self.router.patches == PatchMode::Author && self.router.writable.contains(&root);
+        let (Some(Step::Key(key)), Some(text), true) = (way.last(), value.as_str(), is_allowed)
+        else {
+            return Ok(false);
+        };
+        let literal = new_literal(key, text).filter(|_| !text.contains('\n'));
+        let (Some(literal), Some(id)) = (literal, alone(self.object, self.router.render)) else {
+            return Ok(false);
+        };
+        if self.router.path(self.object.origin.file) == Some(root) {
+            return self.new_key(way, key, value).map(|()| true);
+        }
+        let list = vec![Step::Key("configMapGenerator".to_owned())];
+        let (file, written) = self.in_root(
+            list,
+            Part::Entry(format!("{}/{}", id.namespace.as_str(), id.name)),
+        );
+        let place = FileLocation::Value(written);
+        let mut edits = self.edits.iter_mut();
+        if let Some(edit) = edits.find(|edit| edit.target.place == place)
+            && let DesiredValue::Value(entry) = &mut edit.says
+            && let Some(literals) = entry["literals"].as_array_mut()
+        {
+            literals.push(literal.into());
+            return Ok(true);
+        }
+        let mut entry = json!({"name": id.name, "behavior": "merge", "literals": [literal]});
+        if let Some(namespace) = id.namespace.spelled() {
+            entry["namespace"] = namespace.into();
+        }
+        self.note(file, place, DesiredValue::Value(entry));
+        Ok(true)
+    }
+
+    /// Changes or removes a value in the input of any generator of the build.
+    pub(super) fn generator_value(
+        &mut self,
+        way: &[Step],
+        supplier: &Supplier,
+        wanted: Option<&Value>,
+    ) -> Result<(), Stop> {
         let says = |text: &str| DesiredValue::Value(Value::from(text));
         let text = match wanted {
             None => None,
             Some(Value::String(text)) => Some(text.as_str()),
-            Some(_) => return Err(self.foreign(&node.supplier, way)?),
+            Some(_) => return Err(self.foreign(supplier, way)?),
         };
-        match (&node.supplier, text) {
+        match (supplier, text) {
             (Supplier::Literal(site), None) => {
                 let target = self.value_at(*site, way)?;
                 self.say(target, DesiredValue::Nothing);
             }
             (Supplier::Literal(site), Some(text)) => {
                 let at = self.own_location(*site, way)?;
-                let old = self.entry(|entry| {
-                    let mut literals = entry.literals.iter();
-                    let literal = literals.find(|literal| literal.at == site.at);
-                    literal.map(|literal| literal.value.clone())
-                });
+                let reader = self.router.graph.get(&at.path.parent());
+                let entries = reader
+                    .into_iter()
+                    .flat_map(|reader| &reader.kustomization.config_maps);
+                let mut literals = entries.flat_map(|entry| &entry.literals);
+                let old = literals
+                    .find(|literal| literal.at == site.at)
+                    .map(|literal| literal.value.clone());
                 let Some(new) = old.and_then(|old| literal_with_value(&old, text)) else {
                     return Err(refuse::not_sayable(at, "a literal of a generator").into());
                 };
@@ -113,6 +179,9 @@ impl Route<'_, '_> {
     /// Adds a key to the only `envs:` file, or else to the literals.
     fn new_key(&mut self, way: &[Step], key: &str, value: &Value) -> Result<(), Stop> {
         let site = self.entry_site();
+        if !self.router.is_writable(site) && self.merge_key(way, value)? {
+            return Ok(());
+        }
         let at = self.own_location(site, way)?;
         let Some(text) = value.as_str() else {
             return Err(refuse::not_sayable(at, "a generator").into());

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::entry::keys_for;
 use super::refuse;
 use super::route::{Route, Stop};
 use super::target::{DesiredValue, Part};
@@ -52,15 +53,26 @@ impl Route<'_, '_> {
             Some(ImagePart::Before(_)) | None => None,
         };
         let pinned = entry_of(&parts.tag).or(entry_of(&parts.digest));
-        // After a rename, the entry for the old name no longer matches, so the document must supply the other parts
-        // too.
+        // A new name in the document would leave the entry matching nothing, so it goes to the entry. If that changes
+        // other objects, the document supplies all parts instead.
         if let Some(ImagePart::Before(_)) = differing
             .iter()
             .find(|part| part.part == Part::Name)
             .and_then(|part| part.supplier)
-            && pinned.is_some()
+            && let Some(site) = pinned
         {
-            return self.document_image(way, wanted);
+            let can_rename = self.router.renames_in_entry && self.router.is_writable(site);
+            let Some(keys) = keys_for(&before, &after).filter(|_| can_rename) else {
+                return self.document_image(way, wanted);
+            };
+            self.router.has_renamed_in_entry = true;
+            for (key, value) in keys {
+                let (file, mut written) = self.value_at(site, way)?;
+                written.way.pop();
+                written.way.push(Step::Key(key));
+                self.say((file, written), DesiredValue::Value(value));
+            }
+            return Ok(());
         }
         for part in differing {
             match (part.supplier, &part.wanted) {

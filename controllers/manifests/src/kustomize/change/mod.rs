@@ -6,11 +6,12 @@
 //! writes nothing, and neither places nor removes objects.
 //!
 //! Reading order: the types here, `delta` (differences), `source` (positions of values), `route` with `image`, `list`,
-//! `entry` and `generated` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification),
+//! `entry`, `generated`, `patched` and `derived` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification),
 //! `refuse`.
 
 mod author;
 mod delta;
+mod derived;
 mod entry;
 mod generated;
 mod image;
@@ -220,9 +221,21 @@ fn route_or_author(
 /// Sends each difference to the existing input that supplies the value.
 fn route_changes(
     tree: FileTree<'_>,
-    (root, render): (&FolderPath, &Render),
+    of: (&FolderPath, &Render),
     scope: (&FolderPath, PatchMode),
     desired_changes: &[DesiredChange],
+    cache: &mut Cache,
+) -> Result<Changed, BuildError> {
+    route_or_retry(tree, of, scope, (desired_changes, BTreeSet::new()), cache)
+}
+
+/// Routes changes, and again without the preferred edits that fail. `in_documents` are the positions of the sorted
+/// changes whose new image names do not go to an entry.
+fn route_or_retry(
+    tree: FileTree<'_>,
+    (root, render): (&FolderPath, &Render),
+    scope: (&FolderPath, PatchMode),
+    (desired_changes, mut in_documents): (&[DesiredChange], BTreeSet<usize>),
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     // The result must not depend on the order of the changes.
@@ -234,7 +247,8 @@ fn route_changes(
         expected,
         mut routes,
         respelled,
-    } = route_all(&mut router, render, &desired_changes)?;
+        mut in_entries,
+    } = route_all(&mut router, render, &desired_changes, &in_documents)?;
     for (index, edit) in conflicts(&routes) {
         let text = router.bytes(&edit.target.file)?;
         routes.remove(&index);
@@ -258,6 +272,17 @@ fn route_changes(
     };
     let settled = trial.settle(components(&routes))?;
     refused.extend(settled.refused);
+    in_entries.retain(|index| refused.contains_key(index));
+    if !in_entries.is_empty() {
+        in_documents.extend(in_entries);
+        return route_or_retry(
+            tree,
+            (root, render),
+            scope,
+            (&desired_changes, in_documents),
+            cache,
+        );
+    }
     let stuck: Vec<usize> = respelled
         .into_iter()
         .filter(|wish| refused.contains_key(wish))
@@ -267,7 +292,13 @@ fn route_changes(
         for wish in stuck {
             desired_changes[wish].names_namespace = None;
         }
-        return route_changes(tree, (root, render), scope, &desired_changes, cache);
+        return route_or_retry(
+            tree,
+            (root, render),
+            scope,
+            (&desired_changes, in_documents),
+            cache,
+        );
     }
     for (index, refusal) in &mut refused {
         // A patch of the root overrides a base, and a patch that other objects share.
@@ -306,12 +337,15 @@ struct Routed {
     routes: BTreeMap<usize, Vec<Edit>>,
     /// The changes whose documents gain or lose their namespace field.
     respelled: Vec<usize>,
+    /// The changes whose new image name goes to an entry.
+    in_entries: Vec<usize>,
 }
 
 fn route_all(
     router: &mut Router<'_>,
     render: &Render,
     desired_changes: &[DesiredChange],
+    in_documents: &BTreeSet<usize>,
 ) -> Result<Routed, BuildError> {
     let mut routed = Routed::default();
     for (index, wish) in desired_changes.iter().enumerate() {
@@ -322,7 +356,12 @@ fn route_all(
         };
         let object = &render.objects[at];
         let mut wanted = in_place(&wish.wanted, object, &wish.object);
-        let mut edits = match router.route(at, &wanted)? {
+        router.renames_in_entry = !in_documents.contains(&index);
+        let route = router.route(at, &wanted)?;
+        if std::mem::take(&mut router.has_renamed_in_entry) {
+            routed.in_entries.push(index);
+        }
+        let mut edits = match route {
             Ok(edits) => edits,
             Err(refusal) => {
                 routed.refused.insert(index, *refusal);
@@ -345,14 +384,21 @@ fn route_all(
 /// Finds an object by its full identity; failing that, one that the build leaves without a namespace, or a
 /// cluster-scoped one to which the build gives a namespace.
 fn position(render: &Render, key: &ObjectKey) -> Option<usize> {
-    let is_alike = |object: &&(usize, &Rendered)| {
-        let text = |name: &str| object.1.node.get(name).and_then(|node| node.as_str());
-        text("apiVersion") == Some(&key.api_version)
-            && text("kind") == Some(&key.kind)
-            && object.1.id.name == key.name
+    let is_of_type = |object: &Rendered| {
+        let text = |name: &str| object.node.get(name).and_then(|node| node.as_str());
+        text("apiVersion") == Some(&key.api_version) && object.id.kind == key.kind
     };
-    let objects: Vec<(usize, &Rendered)> = render.objects.iter().enumerate().collect();
-    let alike: Vec<&(usize, &Rendered)> = objects.iter().filter(is_alike).collect();
+    let named = |is_named: &dyn Fn(&Rendered) -> bool| -> Vec<(usize, &Rendered)> {
+        let objects = render.objects.iter().enumerate();
+        objects
+            .filter(|(_, object)| is_named(object) && is_of_type(object))
+            .collect()
+    };
+    let mut alike = named(&|object| object.id.name == key.name);
+    // An earlier edit of the batch may have changed the content hash.
+    alike.extend(named(&|object| {
+        object.id.name != key.name && object.is_generation(&key.name)
+    }));
     let exact = alike
         .iter()
         .find(|(_, object)| object.namespace() == key.namespace.as_deref());
@@ -367,9 +413,10 @@ fn position(render: &Render, key: &ObjectKey) -> Option<usize> {
 }
 
 /// Returns the desired value with the namespace that the build writes: none if it writes none, and the build's own for
-/// a cluster-scoped object.
+/// a cluster-scoped object. Its content hashes are those of the build.
 fn in_place(wanted: &Value, object: &Rendered, key: &ObjectKey) -> Value {
     let mut wanted = wanted.clone();
+    crate::fidelity::keep_derived(&object.node, &mut wanted);
     let rendered = object.node.get("metadata");
     let rendered = rendered.and_then(|metadata| metadata.get("namespace"));
     let Some(Value::Object(metadata)) = wanted.get_mut("metadata") else {

@@ -18,6 +18,13 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>])
     for delta in deltas {
         let value = match &delta.difference {
             Difference::Other(_, value) | Difference::Added(value) => Value::clone(value),
+            // Kustomize tracks names in annotations of its own, which a null would remove too.
+            Difference::Removed(all) if matches!(&delta.way[..], [Step::Key(top), Step::Key(key)] if top == "metadata" && key == "annotations") => {
+                all.fields()?
+                    .keys()
+                    .map(|key| (key.clone(), Value::Null))
+                    .collect()
+            }
             Difference::Removed(_) => Value::Null,
             Difference::Items(..) => return None,
         };

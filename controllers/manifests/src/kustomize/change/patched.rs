@@ -43,7 +43,7 @@ impl Router<'_> {
         let found = match &patch.entry.inline {
             Some(inline) => way_in(&inline.text, site.at - inline.at).map(|(document, inner)| {
                 (
-                    0,
+                    patch.entry.inline_document(),
                     [patch.entry.inline_path(), vec![Step::Item(document)], inner].concat(),
                 )
             }),
@@ -76,7 +76,7 @@ impl Route<'_, '_> {
             Difference::Added(_) => delta
                 .way
                 .split_last()
-                .and_then(|(_, parent)| below(&self.object.node, parent)),
+                .and_then(|(_, parent)| below(self.object.written(), parent)),
         };
         let Some(&Supplier::Patch(site)) = node.map(|node| &node.supplier) else {
             return Ok(false);

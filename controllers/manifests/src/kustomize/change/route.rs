@@ -26,7 +26,11 @@ pub(super) struct Router<'r> {
     pub(super) root: &'r FolderPath,
     pub(super) writable: &'r FolderPath,
     pub(super) patches: PatchMode,
-    render: &'r Render,
+    pub(super) render: &'r Render,
+    /// Whether a new image name goes to the entry that supplies the tag, as opposed to the document.
+    pub(super) renames_in_entry: bool,
+    /// Whether it did so for the latest object.
+    pub(super) has_renamed_in_entry: bool,
 }
 
 /// Finds the inputs of one object.
@@ -72,6 +76,8 @@ impl<'r> Router<'r> {
             writable,
             patches,
             render,
+            renames_in_entry: false,
+            has_renamed_in_entry: false,
         })
     }
 
@@ -88,9 +94,18 @@ impl<'r> Router<'r> {
         wanted: &Value,
     ) -> Result<Result<Vec<Edit>, Box<Refusal>>, ReadError> {
         let object = &self.render.objects[at];
-        let deltas = deltas(&object.node, wanted);
+        let wanted = self.render.with_written_names(wanted, Some(object));
+        let deltas = deltas(object.written(), &wanted);
         if deltas.is_empty() {
             return Ok(Ok(Vec::new()));
+        }
+        if object.is_generated_secret() {
+            let entry = Site {
+                file: object.origin.file,
+                at: 0,
+            };
+            let at = self.location(entry, &[])?;
+            return Ok(Err(Box::new(refuse::supplied(at, "secretGenerator"))));
         }
         let mac = object.node.get("sops").and_then(|sops| sops.get("mac"));
         // Plaintext from a desired object must not reach an encrypted file.
@@ -246,6 +261,11 @@ impl Route<'_, '_> {
         if self.patched(delta)? {
             return Ok(());
         }
+        if let Difference::Other(node, wanted) = &delta.difference
+            && let Some(derived) = node.derived()
+        {
+            return self.derived(way, (node, derived), wanted);
+        }
         if self.object.origin.generated {
             return self.generated(way, &delta.difference);
         }
@@ -349,10 +369,12 @@ impl Route<'_, '_> {
             }
         };
         if below.is_empty() {
-            return match &node.supplier {
+            return match node.supplier.underlying() {
+                _ if node.is_opaque() => Err(self.foreign(&node.supplier, way)?),
                 Supplier::Document(_) | Supplier::Image(_) => Ok(()),
+                Supplier::Synthesised if node.derived().is_some() && !is_top => Ok(()),
                 Supplier::Replicas(_) if !is_top => Ok(()),
-                supplier => Err(self.foreign(supplier, way)?),
+                _ => Err(self.foreign(&node.supplier, way)?),
             };
         }
         for (step, node) in below {
@@ -403,7 +425,7 @@ impl Route<'_, '_> {
         let source = self.source.as_ref()?;
         (0..=way.len()).rev().find_map(|length| {
             let (above, rest) = way.split_at(length);
-            let node = below(&self.object.node, above)?;
+            let node = below(self.object.written(), above)?;
             let above = source.way_to(&node.supplier, above)?;
             // An item that the document does not have cannot be put into it.
             let are_keys = rest.iter().all(|step| matches!(step, Step::Key(_)));
@@ -415,8 +437,8 @@ impl Route<'_, '_> {
     fn holder(&self, way: &[Step]) -> Option<&Supplier> {
         let lengths = (0..=way.len()).rev();
         let mut items = lengths.filter(|length| matches!(way[..*length], [.., Step::Item(_)]));
-        let supplier = &below(&self.object.node, &way[..items.next()?])?.supplier;
-        let is_foreign = !matches!(supplier, Supplier::Document(_));
+        let supplier = &below(self.object.written(), &way[..items.next()?])?.supplier;
+        let is_foreign = !matches!(supplier.underlying(), Supplier::Document(_));
         is_foreign.then_some(supplier)
     }
 
@@ -433,7 +455,7 @@ impl Route<'_, '_> {
     /// Returns the location of a value or its nearest existing ancestor.
     fn nearest(&self, way: &[Step]) -> Option<Site> {
         (0..=way.len()).rev().find_map(|length| {
-            match below(&self.object.node, &way[..length])?.supplier {
+            match below(self.object.written(), &way[..length])?.supplier {
                 Supplier::Document(site) => Some(site),
                 _ => None,
             }
@@ -457,6 +479,10 @@ impl Route<'_, '_> {
                 ("a file that a generator reads", Some(site))
             }
             Supplier::Entry(site) => ("the entry of a generator", Some(*site)),
+            Supplier::Derived(derived) => (
+                super::derived::description(derived),
+                crate::kustomize::supplier::site(supplier).map(|(_, site)| site),
+            ),
             Supplier::Synthesised => ("kustomize itself", None),
         };
         let origin = Site {

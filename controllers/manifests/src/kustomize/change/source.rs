@@ -24,7 +24,7 @@ impl Source {
 
     /// Returns the document path of the value that appears at `rendered` in the build.
     pub(super) fn way_to(&self, supplier: &Supplier, rendered: &[Step]) -> Option<&Steps> {
-        let Supplier::Document(site) = supplier else {
+        let Supplier::Document(site) = supplier.underlying() else {
             return None;
         };
         let ways = self.ways.get(&site.at).filter(|_| site.file == self.file)?;

@@ -11,11 +11,11 @@ use super::delta::{deltas, spelled};
 use super::refuse;
 use super::target::Edit;
 use super::text::{edited, place};
+use crate::fidelity::keep_derived;
 use crate::kustomize::cache::Cache;
 use crate::kustomize::issue::BuildError;
 use crate::kustomize::overlay::Overlay;
 use crate::kustomize::{Render, Rendered, build_with};
-use crate::yaml::same;
 
 /// The desired state of an object.
 pub(super) struct Expected {
@@ -160,7 +160,8 @@ impl Trial<'_> {
             .collect();
         // A desired object carries its own namespace, which is compared below.
         let is_there = |(at, (old, new)): (usize, (&Rendered, &Rendered))| {
-            old.id == new.id || (wished.contains_key(&at) && old.id.is_alike(&new.id))
+            let (old, new) = (old.stable_id(), new.stable_id());
+            old == new || (wished.contains_key(&at) && old.is_alike(&new))
         };
         let pairs = self.render.objects.iter().zip(&after.objects);
         let is_same_length = self.render.objects.len() == after.objects.len();
@@ -168,30 +169,47 @@ impl Trial<'_> {
             let problem = "the build would produce different objects, or change their order";
             return Ok(Some((problem.to_owned(), None)));
         }
-        let pairs = self.render.objects.iter().zip(&after.objects);
-        for (at, (before, object)) in pairs.enumerate() {
-            let wished = wished.get(&at).copied();
-            let is_right = match wished {
-                Some(wanted) => same(&object.node.to_value(), wanted),
-                None => object.node.says_as(&before.node),
-            };
-            if !is_right {
-                let wanted = wished.cloned();
-                let wanted = wanted.unwrap_or_else(|| before.node.to_value());
-                let field = deltas(&object.node, &wanted)
-                    .first()
-                    .map(|it| spelled(&it.way));
-                return Ok(Some((moved(object, wished.is_some()), field)));
-            }
+        if let Some(problem) = self.render.unrendered.difference(&after.unrendered) {
+            return Ok(Some((problem, None)));
         }
-        Ok(None)
+        let pairs = self.render.objects.iter().zip(&after.objects).enumerate();
+        let mut wrong = pairs.filter(|(at, (before, object))| match wished.get(at) {
+            Some(wanted) => !object.agrees_with(wanted),
+            None => !object.is_unchanged_since(before),
+        });
+        let Some((at, (before, object))) = wrong.next() else {
+            return Ok(None);
+        };
+        let mut wanted = wished
+            .get(&at)
+            .map_or_else(|| before.node.to_value(), |it| Value::clone(it));
+        keep_derived(&object.node, &mut wanted);
+        let field = deltas(&object.node, &wanted)
+            .first()
+            .map(|it| spelled(&it.way));
+        let problem = if wished.contains_key(&at) {
+            format!(
+                "the build would not produce the desired state of {}",
+                object.title()
+            )
+        } else {
+            let others = wrong.filter(|(at, _)| !wished.contains_key(at));
+            let others = others.map(|(_, (before, _))| before);
+            format!(
+                "the edit would change {} too",
+                listed(std::iter::once(before).chain(others))
+            )
+        };
+        Ok(Some((problem, field)))
     }
 }
 
-fn moved(object: &Rendered, is_wished: bool) -> String {
-    let title = object.title();
-    match is_wished {
-        true => format!("the build would not produce the desired state of {title}"),
-        false => format!("the edit would change {title} too"),
+/// Names the first few of some objects, and counts the others.
+fn listed<'r>(mut objects: impl Iterator<Item = &'r Rendered>) -> String {
+    const NAMED: usize = 5;
+    let titles: Vec<String> = objects.by_ref().take(NAMED).map(Rendered::title).collect();
+    match objects.count() {
+        0 => titles.join(", "),
+        more => format!("{} and {more} more", titles.join(", ")),
     }
 }

@@ -1,7 +1,6 @@
-//! Evaluates `configMapGenerator:` entries and edits their inputs.
+//! Evaluates the entries of `configMapGenerator:` and `secretGenerator:`, and edits their inputs.
 //!
-//! The caller provides the content of the inputs. Hash suffixes and the behaviours `merge` and `replace` are refused
-//! before an entry gets here.
+//! The caller provides the content of the inputs, merges the result into other objects and adds the hash suffix.
 //!
 //! Reading order: [`generate`]; `source` (parsing keys and values); [`edit`] (writing them back).
 
@@ -113,6 +112,37 @@ pub fn generate(
     let (data, binary_data) = data(entry)?;
     object.nest("data", data, Supplier::Entry(entry.site));
     object.nest("binaryData", binary_data, Supplier::Entry(entry.site));
+    if let Some(site) = entry.options.immutable.or(shared.immutable) {
+        object.put("immutable", true, Supplier::Entry(site));
+    }
+    Ok(object.into_node(Supplier::Synthesised))
+}
+
+/// Generates the Secret of an entry. An error holds only a position, because the input is secret.
+pub(crate) fn generate_secret(
+    entry: &GeneratorEntry<'_>,
+    shared: &GeneratorOptions,
+    secret_type: Option<&Text>,
+) -> Result<Node, Site> {
+    let mut data = Fields::default();
+    for given in source::pairs(entry).map_err(|error| error.site)? {
+        if data.0.contains_key(&given.key) || !source::is_key(&given.key) {
+            return Err(given.site);
+        }
+        data.put(&given.key, STANDARD.encode(given.value), given.supplier);
+    }
+    let mut object = Fields::default();
+    object.put("apiVersion", "v1", Supplier::Synthesised);
+    object.put("kind", "Secret", Supplier::Synthesised);
+    object.nest("metadata", metadata(entry, shared), Supplier::Synthesised);
+    match secret_type {
+        Some(text) => object.put("type", text.value.as_str(), Supplier::Entry(text.site)),
+        None => object.put("type", "Opaque", Supplier::Synthesised),
+    }
+    object.0.insert(
+        "data".to_owned(),
+        data.into_node(Supplier::Entry(entry.site)),
+    );
     if let Some(site) = entry.options.immutable.or(shared.immutable) {
         object.put("immutable", true, Supplier::Entry(site));
     }

@@ -24,6 +24,7 @@ use thiserror::Error;
 use self::directive::{DIRECTIVE, Directive};
 use self::shape::Shape;
 pub use self::text::Texts;
+pub(crate) use self::text::is_respelled;
 use super::node::{Content, Node, Site, Supplier};
 
 /// The API type of an object.

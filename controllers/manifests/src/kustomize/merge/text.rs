@@ -4,6 +4,8 @@ use serde_json::Value;
 
 use super::MergeProblem;
 use crate::kustomize::node::{Content, Node, Site, Supplier};
+use crate::kustomize::scalar::resolve;
+use crate::yaml::Meaning;
 
 /// Provides the source text of a render's files.
 pub trait Texts {
@@ -48,6 +50,15 @@ pub(super) fn over(base: &Node, patch: &Node, texts: &dyn Texts) -> Result<Node,
     }
 }
 
+/// Whether a number, boolean or date is written in another notation than it is rendered in.
+pub(crate) fn is_respelled(node: &Node, texts: &dyn Texts) -> bool {
+    let spelled = spelling(node, texts).filter(|_| node.derived().is_none());
+    spelled.zip(node.text()).is_some_and(|(spelled, text)| {
+        spelled != text
+            && matches!(resolve(&spelled), Meaning::Value(value) if value == node.to_value())
+    })
+}
+
 /// Returns a plain scalar as it is written.
 fn spelling(node: &Node, texts: &dyn Texts) -> Option<String> {
     let written = written(node, texts);
@@ -59,7 +70,7 @@ fn spelling(node: &Node, texts: &dyn Texts) -> Option<String> {
 
 /// Returns the text from a value on, where a document or a patch supplied it.
 fn written<'t>(node: &Node, texts: &'t dyn Texts) -> &'t [u8] {
-    match &node.supplier {
+    match node.supplier.underlying() {
         Supplier::Document(site) | Supplier::Patch(site) => texts.text_from(*site),
         _ => &[],
     }

@@ -2,10 +2,12 @@
 
 use serde_json::Value;
 
+use super::configuration::field_specs;
 use super::expression::Expression;
 use super::fields::Shape;
 use super::reader::{Field, Reader, is_null};
 use super::{Located, Pairs};
+use crate::kustomize::field_spec::FieldSpec;
 use crate::kustomize::issue::{Feature, Issue};
 use crate::yaml::Kind;
 
@@ -41,6 +43,8 @@ pub struct LabelEntry {
     pub include_selectors: bool,
     /// Whether templates get them too.
     pub include_templates: bool,
+    /// Further fields that get them.
+    pub(crate) fields: Vec<FieldSpec>,
 }
 
 pub(super) fn images<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Vec<ImageEntry> {
@@ -176,14 +180,14 @@ fn label<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> LabelEntry {
         pairs: Pairs::new(),
         include_selectors: false,
         include_templates: false,
+        fields: Vec::new(),
     };
     for field in reader.fields(Feature::Unparseable, item.value, &item.way) {
         match field.name {
             "pairs" => entry.pairs = reader.pairs(&field),
             "includeSelectors" => entry.include_selectors = reader.flag(&field),
             "includeTemplates" => entry.include_templates = reader.flag(&field),
-            "fields" if Shape::List.is_absent(field.value) => {}
-            "fields" => reader.not_modelled(&field, "labels.fields"),
+            "fields" => entry.fields = field_specs(reader, &field),
             _ => reader.unknown(Feature::Unparseable, &field),
         }
     }

@@ -14,6 +14,8 @@ enum Kind {
     /// An image name whose only special characters are dots, as most are. Matching it directly is a hundred times
     /// faster than compiling it.
     Image(Box<[u8]>),
+    /// A text without special characters.
+    Literal(Box<[u8]>),
     /// Anything else.
     Regex(Regex),
 }
@@ -35,14 +37,46 @@ impl Expression {
 
     /// Reads an expression that has to match all of a text.
     pub(crate) fn of_whole(text: &str) -> Result<Self, String> {
+        if is_plain(text) && !text.contains('.') {
+            return Ok(Self(Kind::Literal(text.as_bytes().into())));
+        }
         check(text)?;
         compile(text)?;
         compile(&format!("^(?:{text})$")).map(|regex| Self(Kind::Regex(regex)))
     }
 
+    /// Reads an expression that may match anywhere in a text.
+    pub(crate) fn of_part(text: &str) -> Result<Self, String> {
+        check(text)?;
+        compile(text).map(|regex| Self(Kind::Regex(regex)))
+    }
+
+    /// Returns the name of an image, if dots are its only special characters.
+    pub(crate) fn plain(&self) -> Option<&[u8]> {
+        match &self.0 {
+            Kind::Image(name) => Some(name),
+            Kind::Literal(_) | Kind::Regex(_) => None,
+        }
+    }
+
+    /// Whether an expression for a whole text spells out one name.
+    pub(crate) fn is_name(&self) -> bool {
+        match &self.0 {
+            Kind::Image(_) | Kind::Literal(_) => true,
+            Kind::Regex(regex) => {
+                let text = regex
+                    .as_str()
+                    .strip_prefix("^(?:")
+                    .and_then(|text| text.strip_suffix(")$"));
+                text.is_some_and(|text| is_plain(&text.replace(r"\.", ".")))
+            }
+        }
+    }
+
     pub(crate) fn is_match(&self, text: &str) -> bool {
         match &self.0 {
             Kind::Image(name) => is_image(name, text.as_bytes()),
+            Kind::Literal(literal) => **literal == *text.as_bytes(),
             Kind::Regex(regex) => regex.is_match(text.as_bytes()),
         }
     }

@@ -3,8 +3,9 @@
 use model::{Actor, Location, RepoPath};
 
 use super::reader::{Field, Reader, as_text, is_null};
-use super::{Kustomization, PatchField, entries, generator, patch};
-use crate::kustomize::issue::{Feature, Issue};
+use super::{Kustomization, PatchField, entries, generator, patch, replacement};
+use crate::kustomize::issue::{Feature, Issue, location};
+use crate::kustomize::names::End;
 use crate::yaml::{self, Document, Kind, Node};
 
 const API_VERSION: &str = "kustomize.config.k8s.io/v1beta1";
@@ -13,25 +14,67 @@ const COMPONENT_API_VERSION: &str = "kustomize.config.k8s.io/v1alpha1";
 const COMPONENT_KIND: &str = "Component";
 
 /// Unsupported kustomize fields, with their types and their replacements, if any.
-const UNMODELLED: [(&str, Shape, &str); 17] = [
+const UNMODELLED: [(&str, Shape, &str); 7] = [
     ("buildMetadata", Shape::List, ""),
-    ("configurations", Shape::List, ""),
     ("crds", Shape::List, ""),
-    ("generators", Shape::List, ""),
-    ("helmChartInflationGenerator", Shape::List, ""),
-    ("helmCharts", Shape::List, ""),
-    ("helmGlobals", Shape::Mapping, ""),
+    ("helmChartInflationGenerator", Shape::List, "helmCharts"),
     ("imageTags", Shape::List, "images"),
-    ("namePrefix", Shape::Text, ""),
-    ("nameSuffix", Shape::Text, ""),
     ("openapi", Shape::Mapping, ""),
-    ("replacements", Shape::List, ""),
-    ("secretGenerator", Shape::List, ""),
     ("sortOptions", Shape::Order, ""),
-    ("transformers", Shape::List, ""),
     ("validators", Shape::List, ""),
-    ("vars", Shape::List, ""),
 ];
+
+/// Reads each document of a file that a kustomization names, with its position.
+pub(super) fn documents<T>(
+    path: &RepoPath,
+    bytes: &[u8],
+    mut read: impl for<'a> FnMut(&mut Reader<'a>, &Field<'a>, usize) -> T,
+) -> Result<Vec<T>, Vec<Issue>> {
+    let issue = |line, message: String| {
+        Issue::of_author(
+            Feature::Unparseable,
+            location(path, line, None),
+            message,
+            "repair the file",
+        )
+    };
+    let text = crate::encoding::decode(bytes)
+        .ok_or_else(|| vec![issue(1, "the file is not UTF-8".to_owned())])?;
+    let composed = yaml::compose(&text).map_err(|error| {
+        vec![issue(
+            error.line,
+            format!("the file does not parse: {}", error.problem),
+        )]
+    })?;
+    let (mut found, mut issues) = (Vec::new(), Vec::new());
+    for (index, document) in composed
+        .documents
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| !it.is_empty())
+    {
+        issues.extend(
+            document
+                .problem
+                .as_ref()
+                .map(|it| issue(it.line, it.kind.to_string())),
+        );
+        let mut reader = Reader::new(path, &composed.body, composed.before, &document.root);
+        let root = Field {
+            name: "",
+            way: String::new(),
+            value: &document.root,
+            place: &document.root,
+        };
+        found.push(read(&mut reader, &root, index));
+        issues.append(&mut reader.issues);
+    }
+    if issues.is_empty() {
+        Ok(found)
+    } else {
+        Err(issues)
+    }
+}
 
 /// Parses a kustomization file. Problems are collected in the result.
 pub(crate) fn parse(path: &RepoPath, bytes: &[u8]) -> Kustomization {
@@ -135,6 +178,32 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
             "replicas" => kustomization.replicas = entries::replicas(reader, &field),
             "images" => kustomization.images = entries::images(reader, &field),
             "configMapGenerator" => kustomization.config_maps = generator::read(reader, &field),
+            "secretGenerator" => kustomization.secrets = generator::read(reader, &field),
+            "namePrefix" | "nameSuffix" => {
+                let end = if field.name == "namePrefix" {
+                    End::Prefix
+                } else {
+                    End::Suffix
+                };
+                let text = reader.word(Feature::Unparseable, &field);
+                kustomization.affixes.extend(text.map(|text| (end, text)));
+            }
+            "configurations" => kustomization.configurations = reader.texts(&field),
+            "transformers" => kustomization.transformers = reader.texts(&field),
+            "generators" => kustomization.plugins = reader.texts(&field),
+            "replacements" => kustomization.replacements = replacement::entries(reader, &field),
+            "vars" => kustomization.vars = replacement::vars(reader, &field),
+            "helmCharts" => {
+                for chart in reader.items(Feature::Unparseable, &field) {
+                    kustomization.charts.push(reader.line(chart.value));
+                    let chart = chart.value.to_value();
+                    for key in ["valuesFile", "additionalValuesFiles"] {
+                        mentions(&chart[key], &mut kustomization.mentions);
+                    }
+                }
+            }
+            // It only says where charts are kept.
+            "helmGlobals" => drop(reader.fields(Feature::Unparseable, field.value, &field.way)),
             "generatorOptions" => {
                 kustomization.generator_options = generator::options(reader, &field);
             }
@@ -151,6 +220,9 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
     kustomization.resources.append(&mut bases);
     patches.sort_by_key(|patch| patch.field);
     kustomization.patches = patches;
+    kustomization
+        .affixes
+        .sort_by_key(|(end, _)| *end == End::Suffix);
     if !says_something {
         reader.report(
             Feature::Unparseable,
@@ -160,7 +232,6 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
             EMPTY_REMEDY,
         );
     }
-    generator::check_names(reader, &kustomization);
     kustomization
 }
 

@@ -1,11 +1,21 @@
-//! Entries of `configMapGenerator:` and the options that all of them share.
+//! Entries of `configMapGenerator:` and `secretGenerator:`, and the options that all of them share.
 
 use super::reader::{Field, Reader};
-use super::{Kustomization, Located, Pairs};
-use crate::kustomize::issue::{Feature, Issue};
-use model::Actor;
+use super::{Located, Pairs};
+use crate::kustomize::issue::Feature;
 
-/// An entry of `configMapGenerator:`.
+/// What a generator does about an existing object of its name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Behavior {
+    /// There must be none.
+    Create,
+    /// Its keys are kept, unless the generator has them too.
+    Merge,
+    /// Only its metadata is kept.
+    Replace,
+}
+
+/// An entry of `configMapGenerator:` or `secretGenerator:`.
 #[derive(Debug, Clone)]
 pub struct ConfigMapEntry {
     /// Where the entry starts.
@@ -24,6 +34,10 @@ pub struct ConfigMapEntry {
     pub envs: Vec<Located<String>>,
     /// The entry's own options.
     pub options: GeneratorOptions,
+    /// Its `behavior`.
+    pub behavior: Behavior,
+    /// The `type` of a Secret.
+    pub secret_type: Option<Located<String>>,
 }
 
 /// Options of generated objects.
@@ -51,12 +65,16 @@ fn entry<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<ConfigMapEntry
     let place = reader.located(item.value, ());
     let (mut name, mut namespace, mut env) = (None, None, None);
     let (mut literals, mut files, mut envs) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut behavior, mut secret_type) = (Behavior::Create, None);
     let mut own = GeneratorOptions::default();
     for field in reader.fields(Feature::Unparseable, item.value, &item.way) {
         match field.name {
             "name" => name = reader.word(Feature::Unparseable, &field),
             "namespace" => namespace = reader.word(Feature::Unparseable, &field),
-            "behavior" => behavior(reader, &field),
+            "behavior" => behavior = self::behavior(reader, &field),
+            "type" if item.name == "secretGenerator" => {
+                secret_type = reader.word(Feature::Unparseable, &field);
+            }
             "literals" => literals = reader.texts(&field),
             "files" => files = reader.texts(&field),
             "envs" => envs = reader.texts(&field),
@@ -85,26 +103,30 @@ fn entry<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<ConfigMapEntry
         files,
         envs,
         options: own,
+        behavior,
+        secret_type,
     })
 }
 
-fn behavior<'a>(reader: &mut Reader<'a>, field: &Field<'a>) {
-    let Some(text) = reader.word(Feature::ConfigMapGenerator, field) else {
-        return;
-    };
-    if text.value == "create" {
-        return;
+fn behavior<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Behavior {
+    let text = reader.word(Feature::ConfigMapGenerator, field);
+    match text.as_ref().map_or("create", |text| &text.value) {
+        "create" => Behavior::Create,
+        "merge" => Behavior::Merge,
+        "replace" => Behavior::Replace,
+        other => {
+            let message = format!("unknown behavior {other:?}");
+            let remedy = "write create, merge or replace";
+            reader.report(
+                Feature::ConfigMapGenerator,
+                field.value,
+                &field.way,
+                message,
+                remedy,
+            );
+            Behavior::Create
+        }
     }
-    let at = reader.location(field.value, &field.way);
-    reader.issues.push(Issue {
-        actor: Actor::Nobody,
-        ..Issue::of_author(
-            Feature::ConfigMapGenerator,
-            at,
-            format!("the behavior {:?} is not supported yet", text.value),
-            "remove behavior, and the object that it changes as well",
-        )
-    });
 }
 
 pub(super) fn options<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> GeneratorOptions {
@@ -123,31 +145,4 @@ pub(super) fn options<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Generat
         }
     }
     options
-}
-
-/// Refuses every entry whose object would have a hash in its name.
-pub(super) fn check_names(reader: &mut Reader<'_>, kustomization: &Kustomization) {
-    if kustomization.generator_options.disable_name_suffix_hash {
-        return;
-    }
-    for entry in &kustomization.config_maps {
-        if entry.options.disable_name_suffix_hash {
-            continue;
-        }
-        let at = model::Location {
-            path: reader.path.clone(),
-            line: Some(entry.line),
-            field: Some("configMapGenerator".to_owned()),
-        };
-        reader.issues.push(Issue::of_author(
-            Feature::ConfigMapGenerator,
-            at,
-            format!(
-                "the name of the generated {:?} gets a content hash suffix, so changes to the live object cannot be \
-                 written back",
-                entry.name.value
-            ),
-            "set disableNameSuffixHash: true in generatorOptions or in the entry's options",
-        ));
-    }
 }

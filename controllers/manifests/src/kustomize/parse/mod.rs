@@ -4,23 +4,34 @@
 //! All problems of a file are reported at once.
 //!
 //! Reading order: the types here, `reader` (typed fields), `fields` (top-level fields), `entries` (images, replicas,
-//! labels), `patch` and `generator`, `expression` (regular expressions).
+//! labels), `patch`, `generator`, `replacement` (with vars), `configuration` and `transformer` (files of their own),
+//! `expression` (regular expressions).
 
+mod configuration;
 mod entries;
 mod expression;
 mod fields;
 mod generator;
 mod patch;
 mod reader;
+mod replacement;
+mod transformer;
 
 pub use entries::{ImageEntry, LabelEntry, ReplicaEntry};
-pub use generator::{ConfigMapEntry, GeneratorOptions};
+pub use generator::{Behavior, ConfigMapEntry, GeneratorOptions};
 pub use patch::{Inline, PatchEntry, PatchField, Target};
 
+pub(crate) use configuration::configuration;
 pub(crate) use expression::Expression;
 pub(crate) use fields::parse;
+pub(crate) use replacement::{
+    FieldOptions, Replacement, ReplacementEntry, ReplacementSource, ReplacementTarget, Var,
+    replacement_file,
+};
+pub(crate) use transformer::{Transformer, transformers};
 
 use super::issue::Issue;
+use super::names::End;
 
 /// The names that a kustomization file may have, in the order in which they are looked for.
 pub const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -63,10 +74,41 @@ pub struct Kustomization {
     pub images: Vec<ImageEntry>,
     /// `configMapGenerator:`.
     pub config_maps: Vec<ConfigMapEntry>,
+    /// `secretGenerator:`.
+    pub secrets: Vec<ConfigMapEntry>,
+    /// `namePrefix:` and `nameSuffix:`, in that order, where they are not empty.
+    pub(crate) affixes: Vec<(End, Located<String>)>,
+    /// `configurations:`.
+    pub(crate) configurations: Vec<Located<String>>,
+    /// `transformers:`.
+    pub(crate) transformers: Vec<Located<String>>,
+    /// `generators:`.
+    pub(crate) plugins: Vec<Located<String>>,
+    /// The lines of the entries of `helmCharts:`.
+    pub(crate) charts: Vec<u32>,
+    /// `replacements:`.
+    pub(crate) replacements: Vec<ReplacementEntry>,
+    /// `vars:`.
+    pub(crate) vars: Vec<Var>,
     /// `generatorOptions:`.
     pub generator_options: GeneratorOptions,
     /// The strings in fields that are not modelled. Those that are paths may be read by the build.
     pub mentions: Vec<String>,
     /// The issues that prevent rendering. Unreadable values are omitted from the other fields.
     pub issues: Vec<Issue>,
+}
+
+impl Kustomization {
+    /// Returns the entries of `configMapGenerator:` and then those of `secretGenerator:`.
+    pub(crate) fn generator_entries(&self) -> impl Iterator<Item = &ConfigMapEntry> {
+        self.config_maps.iter().chain(&self.secrets)
+    }
+
+    /// Returns the key of the list that has one of these entries, and its position there.
+    pub(crate) fn generator_list(&self, index: usize) -> (&'static str, usize) {
+        match index.checked_sub(self.config_maps.len()) {
+            Some(index) => ("secretGenerator", index),
+            None => ("configMapGenerator", index),
+        }
+    }
 }

@@ -34,6 +34,8 @@ pub enum PatchField {
     Patches,
     /// The deprecated `patchesJson6902:`, applied after the namespace, labels and annotations.
     Json6902,
+    /// A `PatchTransformer` of `transformers:`. Its position is that of its document.
+    Transformer,
 }
 
 /// A patch that is written in the kustomization.
@@ -53,13 +55,26 @@ impl PatchField {
             Self::StrategicMerge => "patchesStrategicMerge",
             Self::Patches => "patches",
             Self::Json6902 => "patchesJson6902",
+            Self::Transformer => "transformers",
         }
     }
 }
 
 impl PatchEntry {
-    /// Returns the path in the kustomization to the string that holds an inline patch.
+    /// Returns the document that holds an inline patch.
+    pub(crate) fn inline_document(&self) -> usize {
+        if self.field == PatchField::Transformer {
+            self.index
+        } else {
+            0
+        }
+    }
+
+    /// Returns the path in that document to the string that holds an inline patch.
     pub(crate) fn inline_path(&self) -> Vec<Step> {
+        if self.field == PatchField::Transformer {
+            return vec![Step::Key("patch".to_owned())];
+        }
         let mut path = vec![
             Step::Key(self.field.key().to_owned()),
             Step::Item(self.index),
@@ -94,7 +109,9 @@ pub(super) fn read<'a>(
         .enumerate()
         .filter_map(|(index, item)| match list {
             PatchField::StrategicMerge => strategic_merge(reader, item, index),
-            PatchField::Patches | PatchField::Json6902 => entry(reader, item, list, index),
+            PatchField::Patches | PatchField::Json6902 | PatchField::Transformer => {
+                entry(reader, item, list, index)
+            }
         });
     entries.collect()
 }
@@ -121,7 +138,7 @@ fn strategic_merge<'a>(
     })
 }
 
-fn entry<'a>(
+pub(super) fn entry<'a>(
     reader: &mut Reader<'a>,
     item: &Field<'a>,
     list: PatchField,
@@ -141,6 +158,7 @@ fn entry<'a>(
             "target" if is_null(field.value) => {}
             "target" => target = Some(self::target(reader, &field)),
             "options" => options(reader, &field),
+            "apiVersion" | "kind" | "metadata" if list == PatchField::Transformer => {}
             _ => reader.unknown(Feature::Unparseable, &field),
         }
     }
@@ -210,7 +228,7 @@ fn inline_entry<'a>(
 /// Finds the text of an inline patch in the file. Returns `None` unless it means the same there as when decoded.
 fn locate(reader: &Reader<'_>, node: &yaml::Node, field: PatchField) -> Option<Inline> {
     let decoded = as_text(node)?;
-    let decoded = if field == PatchField::Patches {
+    let decoded = if matches!(field, PatchField::Patches | PatchField::Transformer) {
         decoded.trim()
     } else {
         decoded
@@ -263,7 +281,7 @@ fn options<'a>(reader: &mut Reader<'a>, field: &Field<'a>) {
     }
 }
 
-fn target<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Target {
+pub(super) fn target<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Target {
     let mut target = Target::default();
     for field in reader.fields(Feature::Unparseable, field.value, &field.way) {
         match field.name {

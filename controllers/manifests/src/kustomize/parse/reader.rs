@@ -180,6 +180,12 @@ impl<'a> Reader<'a> {
             .filter(|text| !text.value.is_empty())
     }
 
+    /// Returns a text; an empty one where it is null or no text.
+    pub(super) fn string(&mut self, field: &Field<'a>) -> String {
+        let text = self.text(Feature::Unparseable, field);
+        text.map(|text| text.value).unwrap_or_default()
+    }
+
     /// Returns a list of texts.
     pub(super) fn texts(&mut self, field: &Field<'a>) -> Vec<Located<String>> {
         let items = self.items(Feature::Unparseable, field);

@@ -103,6 +103,7 @@ fn is_read(graph: &Graph, file: &RepoPath, but: &BTreeSet<(&RepoPath, usize)>) -
         let mut generators = reader.generators.iter().enumerate();
         reader.path == *file
             || resources.any(|it| matches!(&it.value, Resource::File(path) if path == file))
+            || reader.settings.contains(file)
             || patches.any(|patch| patch.path == *file)
             || generators.any(|(at, generator)| {
                 !but.contains(&(&reader.path, at))

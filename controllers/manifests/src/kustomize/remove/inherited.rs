@@ -35,13 +35,13 @@ pub fn inherited(
     let patches = listed(&rewrite, root, &rewrite.text(&reader.path)?)?;
     let mut refused = Vec::new();
     for (at, object) in objects.iter().enumerate() {
-        let Some(id) = alone(object, render, reader) else {
+        let Some(id) = alone(object, render) else {
             refused.push((at, refuse::not_nameable(&reader.path)));
             continue;
         };
         // Objects that patches already deleted count too, so that file names do not depend on the order of deletion.
         let kept = render.objects.iter().filter(|it| it.id != object.id);
-        let kept = kept.filter_map(|object| known(object, reader).next());
+        let kept = kept.filter_map(|object| known(object).next());
         let others = kept.chain(patches.iter().flat_map(|patch| &patch.ids));
         let others: Vec<&Id> = others.filter(|other| *other != id).collect();
         if let Some(refusal) = patch(&mut rewrite, reader, id, &others)? {
@@ -83,25 +83,20 @@ fn patch(
     })
 }
 
-/// Returns the ids by which a kustomization's patches can select an object, latest first. Patches apply before the
-/// kustomization changes the namespace.
-pub(in crate::kustomize) fn known<'o>(
-    object: &'o Rendered,
-    reader: &Reader,
-) -> impl Iterator<Item = &'o Id> {
-    let has_namespace = reader.kustomization.namespace.is_some();
-    let now = (!has_namespace).then_some(&object.id);
-    now.into_iter().chain(object.previous.iter().rev())
+/// Returns the ids by which the root's patches can select an object, latest first. Patches apply before the root
+/// changes names and namespaces.
+pub(in crate::kustomize) fn known(object: &Rendered) -> impl Iterator<Item = &Id> {
+    let then = object
+        .previous
+        .get(object.before_patches)
+        .unwrap_or(&object.id);
+    std::iter::once(then).chain(object.previous[..object.before_patches].iter().rev())
 }
 
 /// Returns an id that selects only this object.
-pub(in crate::kustomize) fn alone<'o>(
-    object: &'o Rendered,
-    render: &Render,
-    reader: &Reader,
-) -> Option<&'o Id> {
-    known(object, reader).find(|id| {
+pub(in crate::kustomize) fn alone<'o>(object: &'o Rendered, render: &Render) -> Option<&'o Id> {
+    known(object).find(|id| {
         let mut others = render.objects.iter().filter(|other| other.id != object.id);
-        !others.any(|other| known(other, reader).any(|known| known == *id))
+        !others.any(|other| known(other).any(|known| known == *id))
     })
 }

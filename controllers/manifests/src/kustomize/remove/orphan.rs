@@ -101,7 +101,8 @@ fn counts(reader: &Reader, gone: &[&Rendered], kept: &[&Rendered]) -> Vec<Orphan
     let entries = reader.kustomization.replicas.iter();
     let is_orphan = |name: &str| {
         let is_for = |object: &&&Rendered| {
-            object.id.name == name && replicas::KINDS.contains(&object.id.kind.as_str())
+            let mut ids = object.previous.iter().chain([&object.id]);
+            ids.any(|id| id.name == name) && replicas::KINDS.contains(&object.id.kind.as_str())
         };
         gone.iter().any(|it| is_for(&it)) && !kept.iter().any(|it| is_for(&it))
     };

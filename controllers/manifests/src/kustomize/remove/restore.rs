@@ -92,14 +92,14 @@ fn is_listed_elsewhere(graph: &Graph, here: &Reader, file: &RepoPath) -> bool {
     others.any(|reader| reader.patches.iter().any(|patch| patch.path == *file))
 }
 
-/// Says whether a patch can be for an object, as far as the two alone show. A kustomization changes no name but that of
-/// a `Namespace`.
+/// Says whether a patch can be for an object, as far as the two alone show. A kustomization extends names, and
+/// replaces that of a `Namespace`.
 fn may_be_for(patch: &Listed, wanted: &ObjectKey) -> bool {
     let (group, _) = group_version(&wanted.api_version);
     let is_for = |id: &Id| {
         id.group == group
             && id.kind == wanted.kind
-            && (id.name == wanted.name || id.kind == "Namespace")
+            && (wanted.name.contains(&id.name) || id.kind == "Namespace")
     };
     patch.ids.is_empty() || patch.ids.iter().any(is_for)
 }
@@ -121,8 +121,9 @@ enum Fit {
 /// Compares a rendered object with the requested one, ignoring the version.
 fn fit(object: &Rendered, wanted: &ObjectKey) -> Option<Fit> {
     let (group, _) = group_version(&wanted.api_version);
-    let is_alike =
-        object.id.group == group && object.id.kind == wanted.kind && object.id.name == wanted.name;
+    let is_alike = object.id.group == group
+        && object.id.kind == wanted.kind
+        && (object.id.name == wanted.name || object.is_generation(&wanted.name));
     match (object.namespace(), wanted.namespace.as_deref()) {
         _ if !is_alike => None,
         (built, wanted) if built == wanted => Some(Fit::Exact),

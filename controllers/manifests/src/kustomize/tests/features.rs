@@ -8,22 +8,12 @@ use super::*;
 fn every_field_that_is_not_modelled_is_refused_by_its_own_name() {
     for (field, value) in [
         ("buildMetadata", "[originAnnotations]"),
-        ("configurations", "[c.yaml]"),
         ("crds", "[c.json]"),
-        ("generators", "[g.yaml]"),
-        ("helmCharts", "[{name: x}]"),
         ("helmChartInflationGenerator", "[{chartName: x}]"),
-        ("helmGlobals", "{chartHome: x}"),
         ("imageTags", "[{name: nginx, newTag: '1'}]"),
-        ("namePrefix", "x-"),
-        ("nameSuffix", "-x"),
         ("openapi", "{path: x.json}"),
-        ("replacements", "[{path: r.yaml}]"),
-        ("secretGenerator", "[{name: s}]"),
         ("sortOptions", "{order: fifo}"),
-        ("transformers", "[t.yaml]"),
         ("validators", "[v.yaml]"),
-        ("vars", "[{name: X}]"),
     ] {
         let text = format!("resources: [r.yaml]\n{field}: {value}\n");
         let files = [
@@ -103,10 +93,6 @@ fn entries_without_a_meaning_are_refused() {
         ("replicas: [{name: web, count: -1}]", "replicas"),
         ("replicas: [{name: web, count: 1.5}]", "replicas"),
         ("replicas: [{name: web, count: '1'}]", "replicas"),
-        (
-            "labels: [{pairs: {a: b}, fields: [{path: x}]}]",
-            "labels.fields",
-        ),
         (r#"patches: [{patch: "a:\tb"}]"#, "patches-inline"),
         ("patches: [{patch: x, path: r.yaml}]", "unparseable"),
         ("patches: [{}]", "unparseable"),
@@ -124,14 +110,6 @@ fn entries_without_a_meaning_are_refused() {
         ),
         ("patches: [{path: missing.yaml}]", "patches-outside-tree"),
         ("patches: [{path: ../../x.yaml}]", "patches-outside-tree"),
-        (
-            "configMapGenerator: [{name: x, literals: [a=b]}]",
-            "configMapGenerator",
-        ),
-        (
-            "generatorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator: [{name: x, behavior: merge}]",
-            "configMapGenerator",
-        ),
     ] {
         let line = 2 + text.matches('\n').count();
         let expected = format!("{expected} app/kustomization.yaml:{line}");
@@ -140,7 +118,7 @@ fn entries_without_a_meaning_are_refused() {
 }
 
 #[test]
-fn operations_that_rename_an_object_are_refused() {
+fn operations_that_change_the_kind_are_refused() {
     let files = |patch| {
         [
             (
@@ -151,7 +129,7 @@ fn operations_that_rename_an_object_are_refused() {
             ("app/p.yaml", patch),
         ]
     };
-    let operations = "- op: replace\n  path: /metadata/name\n  value: renamed\n";
+    let operations = "- op: replace\n  path: /kind\n  value: Secret\n";
     let issues = refused(&files(operations), "app");
     assert_eq!(told(&issues), ["patches-json6902 app/p.yaml:1"]);
     assert_eq!(issues[0].actor, Actor::Nobody);
@@ -160,13 +138,13 @@ fn operations_that_rename_an_object_are_refused() {
 
 #[test]
 fn the_least_able_is_asked_for_all_of_a_file() {
-    let text = "resources: [1]\nnamePrefix: x\nimages: [{newTag: '1'}]\n";
+    let text = "resources: [1]\ncrds: [x]\nimages: [{newTag: '1'}]\n";
     let issues = refused(&[("app/kustomization.yaml", text)], "app");
     assert_eq!(
         told(&issues),
         [
             "unparseable app/kustomization.yaml:1",
-            "namePrefix app/kustomization.yaml:2",
+            "crds app/kustomization.yaml:2",
             "images app/kustomization.yaml:3",
         ]
     );
@@ -177,7 +155,6 @@ fn the_least_able_is_asked_for_all_of_a_file() {
 fn nothing_is_ever_fetched() {
     for spelled in [
         "https://example.com/org/repo?ref=main",
-        "https://example.com/r.yaml",
         "git@example.com:org/repo",
         "github.com/org/repo",
         "org/repo.git//sub",

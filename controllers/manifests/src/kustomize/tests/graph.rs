@@ -142,9 +142,9 @@ fn a_circle_is_reported_at_one_file_wherever_one_starts() {
 #[test]
 fn what_stands_outside_is_named_as_the_overlay_spells_it() {
     let mut files = LAYERS;
-    files[2].1 = "resources: [d.yaml]\nnamePrefix: x\n";
+    files[2].1 = "resources: [d.yaml]\ncrds: [x]\n";
     let issues = refused(&files, "apps/x");
-    assert_eq!(told(&issues), ["namePrefix base/kustomization.yaml:2"]);
+    assert_eq!(told(&issues), ["crds base/kustomization.yaml:2"]);
     assert!(
         issues[0].message.contains("../../base/kustomization.yaml"),
         "{}",

@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
-use model::{DesiredObject, ReadError, Refusal, RefusalCode};
+use model::{DesiredObject, IssueKind, ReadError, Refusal};
 use serde_json::Value;
 
 use super::super::intent::Intent;
-use super::super::wanted::{wanted, without_namespace};
+use super::super::wanted::comparable_built;
 use super::difference::{Difference, Gap, ShownValue, gaps};
 use super::fix::Fixes;
-use super::{Explanation, Fix, PlanContext, Supplier, SupplierKind};
+use super::{Explanation, Fix, PlanContext, Supplier, SupplierKind, has_substituted};
 use crate::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Made};
 use crate::kustomize::change::way_in;
+use crate::kustomize::node::PieceSource;
 use crate::kustomize::supplier::{Supply, SupplyKind, supplier};
 use crate::yaml::{self, Step};
 
@@ -28,13 +29,10 @@ pub(super) fn explain_made(
         return Ok(Explanation::default());
     };
     let held = rendered.node.to_value();
-    let mut live = wanted(&held, object, &ground.policy.defaults);
-    if rendered.namespace().is_none() {
-        live = without_namespace(live);
-    }
-    let gaps: Vec<Gap<'_>> = match refusal.code {
-        RefusalCode::RenderDoesNotMatchLive => {
-            let tokens = divergences(&held, &live);
+    let live = comparable_built(rendered, &held, object, ground.policy);
+    let tokens = divergences(&held, &live);
+    let gaps: Vec<Gap<'_>> = match refusal.issue {
+        Some(IssueKind::RenderDoesNotMatchLive) if !tokens.is_empty() => {
             tokens.into_iter().map(Gap::from).collect()
         }
         _ => gaps(&held, &live),
@@ -43,8 +41,17 @@ pub(super) fn explain_made(
     for gap in &gaps {
         supplies.push(supplier(ground.tree, render, rendered, &gap.field)?);
     }
-    let fix = input_fix(object, &gaps, &supplies, fixes)?;
-    let differences: Vec<Difference> = gaps
+    // A replacement or a var can copy a value of a Secret into any object.
+    let has_secret = rendered.node.has_piece(&PieceSource::Secret);
+    let hides_live = has_secret
+        || rendered.node.has_piece(&PieceSource::Unknown)
+        || has_substituted(ground.policy, &held, &live);
+    let fix = if hides_live {
+        None
+    } else {
+        input_fix(object, &gaps, &supplies, fixes)?
+    };
+    let mut differences: Vec<Difference> = gaps
         .into_iter()
         .zip(&supplies)
         .map(|(gap, supply)| Difference {
@@ -55,6 +62,14 @@ pub(super) fn explain_made(
             live: ShownValue::of(gap.live),
         })
         .collect();
+    for difference in &mut differences {
+        if hides_live {
+            difference.live.withhold();
+        }
+        if has_secret {
+            difference.expected.withhold();
+        }
+    }
     let at = blamed(refusal, &supplies);
     Ok(Explanation {
         supplier: at.map(|at| Supplier {

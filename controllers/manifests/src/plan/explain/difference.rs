@@ -45,6 +45,12 @@ impl ShownValue {
     pub(super) fn of(value: Option<&Value>) -> Self {
         value.cloned().map_or(Self::Absent, Self::Value)
     }
+
+    pub(super) fn withhold(&mut self) {
+        if let Self::Value(_) = self {
+            *self = Self::Withheld;
+        }
+    }
 }
 
 impl fmt::Debug for ShownValue {

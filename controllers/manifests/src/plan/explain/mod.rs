@@ -17,7 +17,7 @@ mod trial;
 
 use std::collections::BTreeMap;
 
-use model::{FileTree, IssueKind, ReadError, Refusal, RefusalCode, RepoPath, ResourceId};
+use model::{FileTree, IssueKind, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::desired_changes::{DesiredChange, DesiredChanges};
@@ -190,7 +190,7 @@ fn explain_object(
     let held = document.map(|document| open.value(document));
     let compared = match (document, held.as_deref(), wish) {
         (Some(document), Some(held), DesiredChange::Upsert(object)) if !object.is_sensitive() => {
-            let live = comparable(document, held, object, &ground.policy.defaults);
+            let live = comparable(document, held, object, ground.policy);
             Some((held, live))
         }
         _ => None,
@@ -203,7 +203,13 @@ fn explain_object(
         open: &open,
         values: compared.as_ref().map(|(held, live)| (*held, live)),
     };
-    let differences = differences(&case);
+    let mut differences = differences(&case);
+    let hides_live = case
+        .values
+        .is_some_and(|(held, live)| has_substituted(ground.policy, held, live));
+    if hides_live {
+        differences.iter_mut().for_each(|one| one.live.withhold());
+    }
     let first = differences.first();
     let supplier = match refusal.issue {
         Some(IssueKind::IgnoreShadowsManaged) => shadow(folder, refusal),
@@ -214,12 +220,21 @@ fn explain_object(
             field: first.and_then(|one| one.field.clone()),
         }),
     };
-    let fix = fixes.of_object(&case, folder)?;
+    let fix = if hides_live {
+        None
+    } else {
+        fixes.of_object(&case, folder)?
+    };
     Ok(Explanation {
         differences,
         supplier,
         fix,
     })
+}
+
+/// Whether a desired value may contain what the applier substituted, which can be secret.
+fn has_substituted(policy: &Policy, held: &Value, live: &Value) -> bool {
+    policy.kustomize.keep_substitutions && !divergences(held, live).is_empty()
 }
 
 /// Returns the fields that a refusal concerns. Sensitive and encrypted content is not broken down by field.
@@ -250,9 +265,9 @@ fn differences(case: &Case<'_>) -> Vec<Difference> {
         expected: ShownValue::of(gap.held),
         live: ShownValue::of(gap.live),
     };
-    if case.refusal.code == RefusalCode::RenderDoesNotMatchLive {
-        let tokens = divergences(held, live).into_iter().map(Gap::from);
-        return tokens.map(told).collect();
+    let tokens = divergences(held, live);
+    if case.refusal.issue == Some(IssueKind::RenderDoesNotMatchLive) && !tokens.is_empty() {
+        return tokens.into_iter().map(Gap::from).map(told).collect();
     }
     let version = other_version(case).map(|read| {
         told(Gap {

@@ -8,11 +8,16 @@
 )]
 
 mod batches;
+mod copied;
 mod encrypted;
+mod generations;
 mod namespaces;
 mod nested;
+mod open_builds;
 mod patches;
+mod prefixes;
 mod spelling;
+mod substitutions;
 mod unread;
 
 use crate::support::{Bed, id};
@@ -51,6 +56,44 @@ fn config(name: &str, value: &str) -> String {
 /// Its document where the kustomization gives the namespace.
 fn bare(name: &str, value: &str) -> String {
     config(name, value).replace("  namespace: demo\n", "")
+}
+
+/// Returns the rendered objects of the folder.
+fn built(bed: &Bed) -> Vec<serde_json::Value> {
+    let render = manifests::kustomize::build(bed.files.tree(), &bed.policy.folder).unwrap();
+    render
+        .objects
+        .iter()
+        .map(|object| object.node.to_value())
+        .collect()
+}
+
+/// Returns the Deployment, which reads a ConfigMap.
+fn reading(deployment: &str, name: &str) -> String {
+    format!("{deployment}        envFrom:\n        - configMapRef:\n            name: {name}\n")
+}
+
+/// Returns everything that a plan for one object shows.
+fn shown(bed: &mut Bed, live: &str) -> String {
+    let outcome = bed.plan(&[bed.upsert(live)], manifests::Mode::Explain);
+    let mut text = format!("{outcome:?}{}", outcome.diff(bed.files.tree()).unwrap());
+    for explanation in outcome.explanations.objects.values() {
+        for value in explanation
+            .differences
+            .iter()
+            .flat_map(|it| [&it.expected, &it.live])
+        {
+            if let manifests::plan::ShownValue::Value(value) = value {
+                text += &value.to_string();
+            }
+        }
+        if let Some(manifests::plan::Change::File(edit)) =
+            explanation.fix.as_ref().map(|fix| &fix.change)
+        {
+            text += &manifests::preview::diff_file(bed.files.tree(), edit).unwrap();
+        }
+    }
+    text
 }
 
 fn removal(name: &str) -> Intent {

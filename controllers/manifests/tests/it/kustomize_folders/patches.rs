@@ -189,7 +189,7 @@ fn a_component_in_the_folder_is_edited_and_new_objects_go_to_the_root() {
         .with("apps/part/c.yaml", &bare("c", "x"))
         .with(
             "apps/unused/kustomization.yaml",
-            "kind: Component\nnamePrefix: x-\n",
+            "kind: Component\ncrds: [x]\n",
         );
     assert_eq!(bed.mirror(&config("c", "z")), ["-  key: x", "+  key: z"]);
     bed.mirror(&config("new", "z"));

@@ -36,7 +36,7 @@ fn an_unlisted_document_yields_to_the_build_and_duplicates_refuse_only_their_obj
 fn a_nested_build_that_cannot_be_rendered_blocks_only_what_it_may_make() {
     let nested = "apps/test/kustomization.yaml";
     let mut bed = folder(ROOT_TEXT)
-        .with(nested, "namePrefix: x-\nresources: [c.yaml]\n")
+        .with(nested, "crds: [x]\nresources: [c.yaml]\n")
         .with("apps/test/c.yaml", &bare("c", "x"));
     assert_eq!(bed.mirror(&config("a", "z")), EDIT);
     assert_eq!(
@@ -48,7 +48,7 @@ fn a_nested_build_that_cannot_be_rendered_blocks_only_what_it_may_make() {
         nested
     );
     assert_eq!(bed.plan(&[removal("c")], Mode::Apply).refusals().count(), 1);
-    bed.put(nested, "namePrefix: x-\nresources: [../all.yaml]\n");
+    bed.put(nested, "crds: [x]\nresources: [../all.yaml]\n");
     assert_eq!(
         bed.refused(&config("b", "z")).issue,
         Some(IssueKind::WriteFanIn)

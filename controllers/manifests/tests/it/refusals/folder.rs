@@ -81,13 +81,10 @@ fn entries() -> Vec<Row> {
             .at("apps")
             .repaired(remove("apps")),
         Row::folder(IssueKind::UnsupportedKustomize, "a kustomization")
-            .given(put(
-                "apps/kustomization.yaml",
-                "resources: []\nvars: [{name: X}]\n",
-            ))
+            .given(put("apps/kustomization.yaml", "resources: []\ncrds: [x]\n"))
             .at("apps/kustomization.yaml")
-            .line("vars")
-            .field("vars")
+            .line("crds")
+            .field("crds")
             .repaired(remove("apps/kustomization.yaml")),
     ]
 }

@@ -76,22 +76,12 @@ pub(crate) fn part(
 fn fields() -> Vec<Row> {
     [
         ("buildMetadata", "[originAnnotations]", "[]"),
-        ("configurations", "[c.yaml]", "[]"),
         ("crds", "[c.json]", "[]"),
-        ("generators", "[g.yaml]", "[]"),
         ("helmChartInflationGenerator", "[{chartName: x}]", "[]"),
-        ("helmCharts", "[{name: x}]", "[]"),
-        ("helmGlobals", "{chartHome: x}", "{}"),
         ("imageTags", "[{name: nginx, newTag: '1'}]", "[]"),
-        ("namePrefix", "x-", "''"),
-        ("nameSuffix", "-x", "''"),
         ("openapi", "{path: x.json}", "{}"),
-        ("replacements", "[{path: r.yaml}]", "[]"),
-        ("secretGenerator", "[{name: s}]", "[]"),
         ("sortOptions", "{order: fifo}", ""),
-        ("transformers", "[t.yaml]", "[]"),
         ("validators", "[v.yaml]", "[]"),
-        ("vars", "[{name: X}]", "[]"),
     ]
     .into_iter()
     .map(|(field, given, repaired)| {
@@ -155,17 +145,6 @@ fn kustomizations() -> Vec<Row> {
             ),
             "includeSelectors",
             "labels[0].includeSelectors",
-        )
-        .live([&labelled("a: b")]),
-        part(
-            "labels.fields",
-            "places for labels",
-            (
-                "labels:\n- pairs: {a: b}\n  fields: [{path: x}]",
-                "labels:\n- pairs: {a: b}",
-            ),
-            "fields",
-            "labels[0].fields",
         )
         .live([&labelled("a: b")]),
         refused(

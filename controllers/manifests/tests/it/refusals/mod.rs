@@ -117,6 +117,9 @@ fn other_home_of_issue(issue: IssueKind) -> Option<&'static str> {
         | IssueKind::OrphansBuildEntry
         | IssueKind::KustomizeRenderRefused
         | IssueKind::UnplaceableEdit => None,
+        IssueKind::AmbiguousGeneration | IssueKind::NameNotBuildable => {
+            Some("the tests of names that change")
+        }
         IssueKind::UnresolvedKrm | IssueKind::OutOfScope => Some("the offline commands"),
     }
 }

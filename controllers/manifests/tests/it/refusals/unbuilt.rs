@@ -13,7 +13,7 @@ pub(crate) fn rows() -> Vec<Row> {
 
 /// Entries that lead somewhere else, or nowhere.
 fn references() -> Vec<Row> {
-    const OPERATIONS: &str = "# first\n- op: replace\n  path: /metadata/name\n  value: renamed\n";
+    const OPERATIONS: &str = "# first\n- op: replace\n  path: /kind\n  value: Secret\n";
     const PATCH: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: other}\n";
     let listed = |feature, reason, entry: &'static str, line| {
         let text = format!("bases: []\nresources:\n- {entry}\n");
@@ -115,7 +115,7 @@ fn references() -> Vec<Row> {
             "options",
             "patches[0].options.allowNameChange",
         ),
-        refused("patches-json6902", "operations that rename an object")
+        refused("patches-json6902", "operations that change the kind")
             .given(|bed| {
                 root("patches:\n- path: p.yaml\n  target: {kind: ConfigMap}")(bed);
                 bed.put("apps/p.yaml", OPERATIONS);
@@ -184,14 +184,14 @@ fn builds() -> Vec<Row> {
             .line("apiVersion")
             .field("metadata.name")
             .repaired(|bed| bed.put("apps/x.yaml", &OTHER.replace("other", "x"))),
-        refused("vars", "a base elsewhere that is refused")
+        refused("crds", "a base elsewhere that is refused")
             .given(|bed| {
                 root("- ../base")(bed);
-                bed.put("base/kustomization.yaml", "vars: [x]\nresources: []\n");
+                bed.put("base/kustomization.yaml", "crds: [x]\nresources: []\n");
             })
             .at("base/kustomization.yaml")
-            .line("vars")
-            .field("vars")
+            .line("crds")
+            .field("crds")
             .repaired(files([("base/kustomization.yaml", "resources: []\n")])),
     ]
 }
@@ -207,24 +207,6 @@ fn generators() -> Vec<Row> {
             .repaired(root(&format!("{BARE}{repaired}")))
     };
     vec![
-        part(
-            "configMapGenerator",
-            "a generated name with a hash",
-            (
-                "configMapGenerator:\n- name: x\n  literals: [a=b]",
-                "configMapGenerator:\n- name: x\n  literals: [a=b]\n  options: {disableNameSuffixHash: true}",
-            ),
-            "name: x",
-            "configMapGenerator",
-        ),
-        generated(
-            "configMapGenerator",
-            "a generator that changes another object",
-            "  behavior: merge",
-            "behavior",
-            "configMapGenerator[0].behavior",
-            "  behavior: create",
-        ),
         generated(
             "render-failed",
             "a generator's file that is not there",

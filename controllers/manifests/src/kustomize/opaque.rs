@@ -1,0 +1,81 @@
+//! Inputs that are never fetched or run: charts, remote files and generator plugins.
+//!
+//! They add objects that we cannot see, which makes a build open. So that no edit changes one of these objects, the
+//! build records every value that may reach them, and an edit must leave those values as they are.
+
+use model::Location;
+use serde_json::Value;
+
+/// An input that is not rendered.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OpaqueInput {
+    pub kind: OpaqueKind,
+    /// Its entry.
+    pub at: Location,
+}
+
+/// The kinds of input that are not rendered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OpaqueKind {
+    Chart,
+    RemoteFile,
+    Plugin,
+}
+
+impl OpaqueKind {
+    /// Returns its name for messages.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Chart => "Helm chart",
+            Self::RemoteFile => "remote file",
+            Self::Plugin => "generator plugin",
+        }
+    }
+}
+
+/// How the objects of one such input have been renamed so far.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Hidden {
+    pub(crate) prefix: String,
+    pub(crate) suffix: String,
+    pub(crate) may_be_hashed: bool,
+}
+
+/// What a build does not render, and what it does to that.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Unrendered {
+    /// The inputs; none if the build is complete.
+    pub inputs: Vec<OpaqueInput>,
+    /// The values that may reach their objects, each with a description.
+    exposed: Vec<(&'static str, Value)>,
+    /// How many entries match no rendered object, and are assumed to be for one of theirs.
+    pub(crate) assumed: usize,
+}
+
+impl Unrendered {
+    pub(crate) fn expose(&mut self, what: &'static str, value: Value) {
+        self.exposed.push((what, value));
+    }
+
+    /// Says how another state of the build may differ in the objects that are not rendered.
+    pub(crate) fn difference(&self, after: &Self) -> Option<String> {
+        let input = self.inputs.first()?;
+        let what = if after.assumed > self.assumed {
+            "an entry that would match no rendered object"
+        } else {
+            let mut positions = 0..self.exposed.len().max(after.exposed.len());
+            let at = positions.find(|at| self.exposed.get(*at) != after.exposed.get(*at))?;
+            let longer = if after.exposed.len() > self.exposed.len() {
+                after
+            } else {
+                self
+            };
+            longer.exposed[at].0
+        };
+        Some(format!(
+            "the edit concerns {what}, which may also apply to the objects of the {} in {}",
+            input.kind.as_str(),
+            input.at.path
+        ))
+    }
+}

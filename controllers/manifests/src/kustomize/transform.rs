@@ -1,0 +1,239 @@
+//! Applies the transformers of one kustomization, in kustomize's order.
+
+use std::collections::HashSet;
+
+use serde_json::json;
+
+use super::build::{Accumulated, Builder, clash, conflict};
+use super::field_spec::FieldSpec;
+use super::graph::{PatchFile, Reader};
+use super::issue::{BuildError, Feature, Issue, location};
+use super::names::{self, End};
+use super::node::{FileId, Site, Supplier};
+use super::parse::{Located, Pairs, PatchField, Replacement, ReplacementEntry, Transformer};
+use super::tables::{Table, Tables};
+use super::{images, labels, namespace, pairs, patches, replacements, replicas};
+
+impl Builder<'_, '_> {
+    pub(super) fn transform(
+        &mut self,
+        reader: &Reader,
+        tables: &Tables,
+        all: &mut Accumulated<'_>,
+    ) -> Result<(), BuildError> {
+        let (kustomization, file) = (&reader.kustomization, reader.file);
+        for object in &mut all.objects {
+            object.before_patches = object.previous.len();
+        }
+        let listed = |fields: &[PatchField]| -> Vec<&PatchFile> {
+            reader
+                .patches
+                .iter()
+                .filter(|patch| fields.contains(&patch.entry.field))
+                .collect()
+        };
+        self.patch(
+            all,
+            &listed(&[PatchField::StrategicMerge, PatchField::Patches]),
+        )?;
+        if let Some(target) = &kustomization.namespace {
+            let supplier = Supplier::Namespace(Site {
+                file,
+                at: target.at,
+            });
+            self.each(&mut all.objects, |object| {
+                namespace::relocate(
+                    object,
+                    tables.get(Table::Namespace),
+                    &target.value,
+                    &supplier,
+                )
+            })?;
+            check_ids(reader, ("namespace", target.line), all)?;
+        }
+        for (end, text) in &kustomization.affixes {
+            let table = if *end == End::Prefix {
+                Table::Prefix
+            } else {
+                Table::Suffix
+            };
+            self.affix(all, tables.get(table), *end, (text, file))?;
+        }
+        for entry in &kustomization.labels {
+            let fields = labels::fields(entry, tables).map_err(|it| conflict(reader, it))?;
+            self.pairs(all, &fields, (&entry.pairs, file), Supplier::Label)?;
+        }
+        self.pairs(
+            all,
+            tables.get(Table::CommonLabels),
+            (&kustomization.common_labels, file),
+            Supplier::Label,
+        )?;
+        self.pairs(
+            all,
+            tables.get(Table::Annotations),
+            (&kustomization.common_annotations, file),
+            Supplier::Annotation,
+        )?;
+        self.patch(all, &listed(&[PatchField::Json6902]))?;
+        self.scale(reader, tables.get(Table::Replicas), all)?;
+        self.set_images(reader, tables.get(Table::Images), all)?;
+        for replacement in &reader.replacements {
+            self.replace(all, replacement)?;
+        }
+        let mut patches = listed(&[PatchField::Transformer]).into_iter();
+        for (file, step) in &reader.transformers {
+            match step {
+                Transformer::Labels(pairs, fields) => {
+                    self.pairs(all, fields, (pairs, *file), Supplier::Label)?;
+                }
+                Transformer::Annotations(pairs, fields) => {
+                    self.pairs(all, fields, (pairs, *file), Supplier::Annotation)?;
+                }
+                Transformer::Affix(end, text, fields) => {
+                    self.affix(all, fields, *end, (text, *file))?;
+                }
+                Transformer::Patch(_) => self.patch(all, patches.next().as_slice())?,
+                Transformer::Replacement(ReplacementEntry::Inline(replacement)) => {
+                    self.replace(all, replacement)?;
+                }
+                // The survey has put the replacements of a file in its place.
+                Transformer::Replacement(ReplacementEntry::Path(_)) => {}
+            }
+        }
+        let has_operations = reader
+            .patches
+            .iter()
+            .any(|patch| !patch.manifests.operations.is_empty());
+        if has_operations || !reader.replacements.is_empty() || !reader.transformers.is_empty() {
+            check_ids(reader, ("resources", 1), all)?;
+        }
+        Ok(())
+    }
+
+    fn patch(
+        &mut self,
+        all: &mut Accumulated<'_>,
+        listed: &[&PatchFile],
+    ) -> Result<(), BuildError> {
+        let open = (!all.hidden.is_empty()).then_some(&mut self.unrendered);
+        all.objects = patches::patch(std::mem::take(&mut all.objects), listed, self.loader, open)?;
+        Ok(self.loader.check()?)
+    }
+
+    fn pairs(
+        &self,
+        all: &mut Accumulated<'_>,
+        fields: &[FieldSpec],
+        pairs: (&Pairs, FileId),
+        supplier: fn(Site) -> Supplier,
+    ) -> Result<(), BuildError> {
+        self.each(&mut all.objects, |object| {
+            pairs::set_all(object, fields, pairs, supplier)
+        })
+    }
+
+    fn affix(
+        &self,
+        all: &mut Accumulated<'_>,
+        fields: &[FieldSpec],
+        end: End,
+        (text, file): (&Located<String>, FileId),
+    ) -> Result<(), BuildError> {
+        for hidden in &mut all.hidden {
+            match end {
+                End::Prefix => hidden.prefix.insert_str(0, &text.value),
+                End::Suffix => hidden.suffix.push_str(&text.value),
+            }
+        }
+        let site = Site { file, at: text.at };
+        self.each(&mut all.objects, |object| {
+            names::affix(object, fields, end, (&text.value, site))
+        })
+    }
+
+    fn scale(
+        &mut self,
+        reader: &Reader,
+        fields: &[FieldSpec],
+        all: &mut Accumulated<'_>,
+    ) -> Result<(), BuildError> {
+        let entries = &reader.kustomization.replicas;
+        if entries.is_empty() {
+            return Ok(());
+        }
+        let by_name = replicas::by_name(&all.objects, fields);
+        for entry in entries {
+            let Some(named) = by_name.get(&entry.name.value) else {
+                if all.hidden.is_empty() {
+                    let at = location(&reader.path, entry.name.line, Some("replicas".to_owned()));
+                    let message = format!("the entry {:?} matches no workload", entry.name.value);
+                    let remedy = "correct the name, or remove the entry";
+                    return Err(Issue::of_author(Feature::RenderFailed, at, message, remedy).into());
+                }
+                self.unrendered.assumed += 1;
+                continue;
+            };
+            for at in named {
+                let object = &mut all.objects[*at];
+                replicas::scale(object, fields, entry, reader.file)
+                    .map_err(|problem| self.misshapen(object, &problem))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn set_images(
+        &mut self,
+        reader: &Reader,
+        fields: &[FieldSpec],
+        all: &mut Accumulated<'_>,
+    ) -> Result<(), BuildError> {
+        let entries = &reader.kustomization.images;
+        for entry in entries.iter().filter(|_| !all.hidden.is_empty()) {
+            let parts = [&entry.new_name, &entry.new_tag, &entry.digest]
+                .map(|part| part.as_ref().map(|it| &it.value));
+            self.unrendered
+                .expose("an entry of images", json!([entry.name.value, parts]));
+        }
+        let entries = images::Entries::new(entries);
+        self.each(&mut all.objects, |object| {
+            images::rename(object, fields, &entries, reader.file)
+        })
+    }
+
+    fn replace(
+        &mut self,
+        all: &mut Accumulated<'_>,
+        replacement: &Replacement,
+    ) -> Result<(), BuildError> {
+        let place = &replacement.place;
+        let site = Site {
+            file: self.loader.id(&place.value),
+            at: place.at,
+        };
+        let open = (!all.hidden.is_empty()).then_some(&mut self.unrendered);
+        replacements::replace(&mut all.objects, (replacement, site), &*self.loader, open).map_err(
+            |problem| {
+                let at = location(&place.value, place.line, Some("replacements".to_owned()));
+                let message = format!("the replacement cannot be applied: {problem}");
+                Issue::of_author(
+                    Feature::RenderFailed,
+                    at,
+                    message,
+                    "correct the replacement",
+                )
+                .into()
+            },
+        )
+    }
+}
+
+/// Fails if a step has given two objects one id.
+fn check_ids(reader: &Reader, step: (&str, u32), all: &Accumulated<'_>) -> Result<(), BuildError> {
+    let mut ids = HashSet::with_capacity(all.objects.len());
+    match all.objects.iter().find(|object| !ids.insert(object.id())) {
+        Some(object) => Err(clash(reader, step, object)),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,110 @@
+//! Objects that are left out: neither written nor treated as missing.
+
+use std::fmt;
+
+use model::{ApplierOwner, DesiredObject, RepoPath};
+use serde::Serialize;
+
+use super::outcome::Decision;
+use super::planner::Planner;
+use crate::fidelity::matches_template;
+
+/// Why an object is left out.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub enum Omission {
+    /// It belongs to an applier other than the folder's.
+    OtherApplier(ApplierOwner),
+    /// It has no document, and may come from an input that is not rendered.
+    UnknownOrigin {
+        /// The kind of that input.
+        input: &'static str,
+        /// The file that lists it.
+        path: RepoPath,
+    },
+    /// It is a generation of a hashed object, and not the current one.
+    OtherGeneration {
+        /// The name of the current one.
+        current: String,
+    },
+    /// It matches a document in this file whose name or namespace has a substitution token.
+    TokenInName(RepoPath),
+    /// This kustomization generates it from encrypted files.
+    EncryptedInput(RepoPath),
+}
+
+impl Omission {
+    /// Returns the machine-readable reason.
+    pub fn reason(&self) -> &'static str {
+        match self {
+            Self::OtherApplier(_) => "OtherApplier",
+            Self::UnknownOrigin { .. } => "UnknownOrigin",
+            Self::OtherGeneration { .. } => "OtherGeneration",
+            Self::TokenInName(_) => "TokenInName",
+            Self::EncryptedInput(_) => "EncryptedInput",
+        }
+    }
+}
+
+impl fmt::Display for Omission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::OtherApplier(ApplierOwner::Flux { namespace, name }) => {
+                write!(f, "it is applied by Kustomization {namespace}/{name}")
+            }
+            Self::OtherApplier(ApplierOwner::ArgoCd { tracking_id }) => {
+                let name = tracking_id.split(':').next().unwrap_or_default();
+                write!(f, "it is applied by Application {name}")
+            }
+            Self::UnknownOrigin { input, path } => write!(
+                f,
+                "it has no document and may come from the {input} in {path}; add its document to mirror it"
+            ),
+            Self::OtherGeneration { current } => write!(f, "it is another generation of {current}"),
+            Self::TokenInName(path) => write!(
+                f,
+                "it matches a document in {path} whose name or namespace has a substitution token"
+            ),
+            Self::EncryptedInput(path) => write!(
+                f,
+                "{path} generates it from encrypted files, so it cannot be compared"
+            ),
+        }
+    }
+}
+
+impl Planner<'_, '_> {
+    /// Leaves out an object without a document if the folder may make it in a way that we cannot see.
+    pub(super) fn leave_out_unknown(&self, object: &DesiredObject) -> Option<Decision> {
+        let (id, kind) = (object.id(), &object.served().kind);
+        if self.folder.contains(id) {
+            return None;
+        }
+        if self.policy.kustomize.keep_substitutions {
+            let mut templates = self
+                .templates
+                .get_or_init(|| self.folder.templates())
+                .iter();
+            let found = templates.find(|template| {
+                let mut namespaces = template.namespace.zip(id.namespace.as_ref()).into_iter();
+                template.group == &*id.type_id.group
+                    && template.kind == kind
+                    && matches_template(template.name, id.name.as_str())
+                    && namespaces.all(|(template, live)| matches_template(template, live.as_str()))
+            });
+            if let Some(template) = found {
+                let why = Omission::TokenInName(template.path.clone());
+                return Some(Decision::LeftOut { why });
+            }
+        }
+        // A document without a namespace is the likelier origin, and its refusal names the remedy.
+        let input = self
+            .folder
+            .opaque_input()
+            .filter(|_| self.folder.unresolved(id, kind).is_none())?;
+        let why = Omission::UnknownOrigin {
+            input: input.kind.as_str(),
+            path: input.at.path.clone(),
+        };
+        Some(Decision::LeftOut { why })
+    }
+}
