@@ -34,6 +34,24 @@ pub(crate) fn generate(documents: usize) -> Generated {
     }
 }
 
+/// Makes one file of short documents, so that many fit within the size limit for a file.
+pub(crate) fn generate_one_file(documents: usize) -> Result<Generated> {
+    let document = |index| {
+        let namespace = namespace(index);
+        format!(
+            "---\napiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: config-{index:05}\n  namespace: {namespace}\n  labels:\n    app.kubernetes.io/name: service-{index}\ndata:\n  logLevel: info\n  round: \"0\" # counted by hand\n"
+        )
+    };
+    let text: String = (0..documents).map(document).collect();
+    let (mut files, bytes) = (FilesInMemory::default(), text.len());
+    files.put(&RepoPath::new("all.yaml")?, text.into_bytes());
+    Ok(Generated {
+        files,
+        documents,
+        bytes,
+    })
+}
+
 fn namespace(index: usize) -> String {
     format!("team-{:03}", index / PER_NAMESPACE)
 }

@@ -1,8 +1,9 @@
 //! What planning costs in folders that kustomize builds: one overlay over a base of growing size, and a repository of
 //! many overlays of which one changes.
 
+use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use manifests::{Folder, Intent, Mode, Policy, TypeCatalog};
@@ -12,7 +13,10 @@ use model::{
 };
 
 /// How many edits of one object are averaged.
-const EDITS: u32 = 20;
+const EDITS: u32 = 5;
+const SIZES: [usize; 3] = [50, 500, 5_000];
+/// How long `kustomize build` may take; its cost grows with the square of the overlay.
+const LONGEST_BUILD: Duration = Duration::from_secs(30);
 /// How many objects each of many overlays has.
 const FEW: usize = 5;
 
@@ -22,10 +26,11 @@ struct Repository {
     objects: usize,
 }
 
-pub(crate) fn run() -> Result<()> {
+pub(crate) fn run(sizes: &[usize]) -> Result<()> {
     println!("{:<44} {:>9} {:>10}", "kustomize", "objects", "ms");
-    for objects in [10, 100, 500] {
-        measure("one overlay", 1, objects)?;
+    for objects in if sizes.is_empty() { &SIZES } else { sizes } {
+        measure("one overlay", 1, *objects)?;
+        Repository::new(1, *objects)?.build_with_kustomize()?;
     }
     measure("200 overlays", 200, FEW)
 }
@@ -100,6 +105,36 @@ impl Repository {
             anyhow::bail!("the kustomization was not edited");
         };
         self.files.put(&edit.path, bytes.as_slice());
+        Ok(())
+    }
+
+    /// Measures the real `kustomize build` of the first overlay.
+    fn build_with_kustomize(&self) -> Result<()> {
+        let directory = tempfile::tempdir()?;
+        for path in self.files.files.paths() {
+            let file = directory.path().join(path.as_str());
+            std::fs::create_dir_all(file.parent().context("a directory")?)?;
+            std::fs::write(file, self.files.bytes(&path).context("a file")?)?;
+        }
+        let tools = testkit::Tools::ensure(&[testkit::Tool::Kustomize])?;
+        let mut command = Command::new(tools.path(testkit::Tool::Kustomize)?);
+        command
+            .arg("build")
+            .arg(directory.path().join("overlays/0"))
+            .stdout(Stdio::null());
+        let start = Instant::now();
+        let mut child = command.spawn()?;
+        while start.elapsed() < LONGEST_BUILD {
+            if let Some(status) = child.try_wait()? {
+                anyhow::ensure!(status.success(), "kustomize build failed");
+                self.line("one overlay: kustomize build", start, 1);
+                return Ok(());
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        child.kill()?;
+        child.wait()?;
+        self.line("one overlay: kustomize build, stopped after", start, 1);
         Ok(())
     }
 

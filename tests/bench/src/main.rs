@@ -21,6 +21,8 @@ use proof::rows::table::Effort;
 use crate::folder::{Generated, config_map, generate};
 
 const SIZES: [usize; 3] = [100, 1_000, 10_000];
+/// How many documents the single large file has.
+const LARGE_FILE: usize = 50_000;
 /// How many edits of one document are averaged.
 const EDITS: usize = 50;
 
@@ -37,13 +39,17 @@ fn main() -> Result<()> {
         .collect::<Result<Vec<usize>>>()?;
     match part {
         "planning" => planning(&sizes),
+        "overlays" => kustomize::run(&sizes),
+        "large-file" => large_file(sizes.first().copied().unwrap_or(LARGE_FILE)),
         "git" => publish::run(&sizes),
-        _ => anyhow::bail!("there is no part {part}: planning or git"),
+        _ => anyhow::bail!("there is no part {part}: planning, overlays, large-file or git"),
     }
 }
 
 fn planning(sizes: &[usize]) -> Result<()> {
     let sizes = if sizes.is_empty() { &SIZES } else { sizes };
+    // First, because the peak memory of a process never falls.
+    large_file(LARGE_FILE)?;
     println!(
         "{:<28} {:>9} {:>11} {:>10} {:>8}",
         "", "documents", "bytes", "ms", "MiB"
@@ -51,8 +57,26 @@ fn planning(sizes: &[usize]) -> Result<()> {
     for size in sizes {
         measure(*size)?;
     }
-    kustomize::run()?;
+    kustomize::run(&[])?;
     accepted()
+}
+
+/// Reads one file of many documents and edits one of them, twice: the second edit includes scanning the file again.
+fn large_file(documents: usize) -> Result<()> {
+    let mut generated = folder::generate_one_file(documents)?;
+    let (policy, mut folder) = (policy(), Folder::new(FolderPath::root()));
+    for round in 1..=2 {
+        let start = Instant::now();
+        edit_one(&mut generated, &mut folder, &policy, round)?;
+        println!(
+            "one file of {documents} documents, {} bytes: edit {round} takes {:.0} ms, peak memory {:.0} MiB",
+            generated.bytes,
+            start.elapsed().as_secs_f64() * 1000.0,
+            memory_mib("VmHWM:")
+        );
+    }
+    println!();
+    Ok(())
 }
 
 /// Shows which share of the edits that people may make in folders built with kustomize lands, construct by construct.
@@ -159,16 +183,16 @@ fn line(what: &str, generated: &Generated, start: Instant, times: usize) {
         "{what:<28} {:>9} {:>11} {ms:>10.2} {:>8.1}",
         generated.documents,
         generated.bytes,
-        resident_mib()
+        memory_mib("VmRSS:")
     );
 }
 
-/// Returns the resident memory of this process, the files in memory included.
-fn resident_mib() -> f64 {
+/// Returns a memory figure of this process, the files in memory included.
+fn memory_mib(field: &str) -> f64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let kib = status
         .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))
+        .find_map(|line| line.strip_prefix(field))
         .and_then(|rest| rest.split_whitespace().next()?.parse::<f64>().ok());
     kib.unwrap_or_default() / 1024.0
 }
