@@ -1503,6 +1503,13 @@ spec:
               serializeNamespace:
                 description: Whether documents contain metadata.namespace. If omitted, this is decided per document from the folder. With false, the target can mirror only one source namespace.
                 type: boolean
+              substitutions:
+                default: Refuse
+                description: 'How to treat a ${VAR} token that the applier substitutes. Refuse stalls the target if a token is not in the live object. Keep leaves the token in place and writes the other fields. Default: "Refuse".'
+                enum:
+                - Refuse
+                - Keep
+                type: string
               suspend:
                 default: false
                 description: 'Stops writing to Git. Watches and folder scans continue. Default: false.'
