@@ -43,6 +43,10 @@ pub fn run(words: impl IntoIterator<Item = String>, environment: &Environment) -
             None => {
                 let started = logging::install(&line.flags.logging).and_then(|()| {
                     let settings = Settings::new(&line.flags, environment)?;
+                    let servers = &line.flags.servers;
+                    if servers.metrics_insecure && servers.metrics_cert_path.is_some() {
+                        tracing::warn!("--metrics-insecure overrides --metrics-cert-path: metrics are served without TLS");
+                    }
                     serve(settings)
                 });
                 match started {

@@ -29,7 +29,6 @@ pub(super) fn problems(
         route_annotation_needs_attribution(flags),
         audit_needs_a_certificate(flags, given),
         route_binding_needs_tls(flags),
-        metrics_certificate_needs_tls(flags),
         timeouts_are_ordered(flags),
     ]
     .into_iter()
@@ -203,18 +202,6 @@ fn audit_needs_a_certificate(flags: &Flags, given: &dyn Fn(&str) -> bool) -> Opt
         ],
         String::new(),
         "the directory of the listener's certificate while attribution is on (or set --audit-insecure)",
-    )
-}
-
-fn metrics_certificate_needs_tls(flags: &Flags) -> Option<JointProblem> {
-    let directory = flags.servers.metrics_cert_path.as_ref()?;
-    if !flags.servers.metrics_insecure {
-        return None;
-    }
-    problem(
-        &["--metrics-cert-path", "--metrics-insecure"],
-        directory.display().to_string(),
-        "nothing with --metrics-insecure, because plain HTTP uses no certificate",
     )
 }
 

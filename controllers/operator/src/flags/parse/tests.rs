@@ -164,10 +164,6 @@ fn rules_over_several_flags_are_checked() {
             "--author-attribution-audit-route-annotation-key",
         ),
         (&["--author-attribution=true"], "--audit-cert-path"),
-        (
-            &["--metrics-cert-path=/tls", "--metrics-insecure"],
-            "--metrics-cert-path",
-        ),
         (&["--replica-count=2"], "--replica-count"),
         (&["--journal=redis", "--leader-elect"], "--journal"),
         (&["--journal=redis", "--redis-addr=a:1"], "--journal"),
