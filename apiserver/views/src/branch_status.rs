@@ -263,10 +263,6 @@ impl Resource for BranchStatuses {
         Box::pin(self.views.follow(&self.views.branch_statuses, revision))
     }
 
-    fn warnings(&self) -> Vec<String> {
-        self.views.warnings()
-    }
-
     fn cells(&self, object: &Object, now: Timestamp) -> Vec<Value> {
         let status = object.body.get("status").unwrap_or(&Value::Null);
         let spec = object.body.get("spec").unwrap_or(&Value::Null);

@@ -230,10 +230,6 @@ impl Resource for PlacementPreviews {
         Box::pin(self.page(query))
     }
 
-    fn warnings(&self) -> Vec<String> {
-        self.views.warnings()
-    }
-
     fn cells(&self, object: &Object, _: Timestamp) -> Vec<Value> {
         let commit: String = text_at(object, "status.commit").chars().take(12).collect();
         vec![

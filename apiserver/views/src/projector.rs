@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use aggregation::{ObjectKey, Revisions, SnapshotPublisher, SnapshotReader};
@@ -24,8 +23,6 @@ const READERS: usize = 256;
 const PAUSE: Duration = Duration::from_millis(100);
 /// How often what previews have kept is checked for expiry.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
-/// The warning for readers of a process that does not lead yet.
-const STANDBY: &str = "the operator is waiting for the leader election Lease, so its views are empty; try again shortly";
 
 /// The shared state from which requests are served.
 #[derive(Clone)]
@@ -41,20 +38,9 @@ pub struct Views {
     /// Has one receiver for each watch that waits for a change.
     watches: tokio::sync::watch::Sender<()>,
     watch_began: Arc<tokio::sync::Notify>,
-    is_standby: Arc<AtomicBool>,
 }
 
 impl Views {
-    /// Sets whether this process waits for the Lease. While it does, reads carry a warning.
-    pub fn set_standby(&self, is_standby: bool) {
-        self.is_standby.store(is_standby, Ordering::Relaxed);
-    }
-
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let is_standby = self.is_standby.load(Ordering::Relaxed);
-        Vec::from_iter(is_standby.then(|| STANDBY.to_owned()))
-    }
-
     /// Waits until the views show what is on the board now. Once the projector has ended they stay as they are.
     pub(crate) async fn refresh(&self) {
         let (reader, projected) = oneshot::channel();
@@ -127,7 +113,6 @@ impl Projector {
             readers: sender,
             watches: tokio::sync::watch::Sender::new(()),
             watch_began: Arc::default(),
-            is_standby: Arc::default(),
         };
         let projector = Self {
             directory,

@@ -105,10 +105,6 @@ impl Resource for RefusalExplanations {
         Box::pin(self.views.follow(&self.views.refusals, revision))
     }
 
-    fn warnings(&self) -> Vec<String> {
-        self.views.warnings()
-    }
-
     fn cells(&self, object: &Object, now: Timestamp) -> Vec<Value> {
         let subject = match text_at(object, "spec.object.kind") {
             "" => "(folder)".to_owned(),

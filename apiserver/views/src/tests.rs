@@ -126,15 +126,6 @@ fn names(page: &Page) -> Vec<&str> {
     entries.map(|one| one.object.key.name.as_str()).collect()
 }
 
-#[test]
-fn readers_are_warned_while_the_process_waits_for_the_lease() {
-    let (_, views, previews) = previews_of(&[]);
-    views.set_standby(true);
-    assert!(previews.warnings()[0].contains("Lease"));
-    views.set_standby(false);
-    assert!(previews.warnings().is_empty());
-}
-
 #[tokio::test]
 async fn pages_plan_only_the_targets_that_they_need_and_show_one_state_of_each() {
     let (planner, views, previews) = previews_of(&["1", "2", "3"]);

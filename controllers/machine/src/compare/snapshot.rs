@@ -113,7 +113,7 @@ impl<'s> Reduction<'s> {
                 }
                 Some(Write::Whole) => objects.push(Arc::new(object.restricted_to(None))),
                 Some(Write::Nothing | Write::Fields(_)) | None => {
-                    protected.push(object.id().clone())
+                    protected.push(object.id().clone());
                 }
             }
         }

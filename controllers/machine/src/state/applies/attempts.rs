@@ -360,7 +360,7 @@ impl Applier {
             self.due.add(Reasons::CONVERGE);
             match &result {
                 Ok(applied) if position(&applied.commit).is_some() => {
-                    self.move_base(now, &applied.commit, targets)
+                    self.move_base(now, &applied.commit, targets);
                 }
                 Ok(applied) => (self.base, self.next_base) = (Some(applied.commit.clone()), None),
                 Err(_) => {}
