@@ -190,6 +190,7 @@ GitTarget:
   - {path: "spec.kustomize", type: "Object", list: field table}
   - {path: "spec.kustomize.patches", type: "string", enum: ["ReadOnly", "Edit", "Author"], default: "ReadOnly", list: field table}
   - {path: "spec.kustomize.sharedFiles", type: "string", enum: ["Refuse", "Edit"], default: "Refuse", list: field table}
+  - {path: "spec.substitutions", type: "string", enum: ["Refuse", "Keep"], default: "Refuse", list: field table}
   - {path: "spec.onRefusal", type: "string", enum: ["Ignore", "Reapply"], default: "Ignore", list: field table}
   - {path: "spec.parentBranch", type: "string", list: refused by name}
   - {path: "spec.path", type: "string", required: true, list: field table}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use manifests::object_diff::DiffBase;
-use manifests::plan::in_other_versions;
+use manifests::plan::{in_other_versions, with_live_generations};
 use manifests::{FileEdit, Intent, Outcome, Policy, PruneMode};
 use model::{Author, CommitId, FileTree, Files, Now, Refusal, RefusalScope, TargetKey};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
@@ -233,7 +233,7 @@ impl Cycle<'_> {
     }
 
     /// Plans a write with the given timestamp on the attempt's last commit. If a differing document uses another API
-    /// version, the object is read in that version.
+    /// version, the object is read in that version. For a hashed ConfigMap, the cluster says which generation is current.
     pub(super) fn plan(
         &mut self,
         files: &Files,
@@ -242,7 +242,16 @@ impl Cycle<'_> {
         target: &TargetKey,
         at: Now,
     ) -> Result<Outcome, CycleError> {
-        let outcome = self.plan_as_read(files, intents, policy, target, at)?;
+        let mut outcome = self.plan_as_read(files, intents, policy, target, at)?;
+        let (folder, catalogs) = (self.git.folders.known(&policy.folder), &self.git.catalogs);
+        let live =
+            with_live_generations(folder, policy, &outcome, &mut |served, namespace, name| {
+                catalogs.list(target, served, namespace, name)
+            });
+        let policy = live.as_ref().unwrap_or(policy);
+        if live.is_some() {
+            outcome = self.plan_as_read(files, intents, policy, target, at)?;
+        }
         let folder = self.git.folders.known(&policy.folder);
         let mut converted = Vec::new();
         for (object, version) in in_other_versions(folder, intents, &outcome) {

@@ -41,6 +41,7 @@ mod peer;
 mod previews;
 mod proxy;
 mod push_receiver;
+mod real_folders;
 mod record;
 mod recovery;
 mod replicas;

@@ -155,7 +155,7 @@ fn a_folder_that_a_peer_made_unwritable_before_the_push_refuses_the_write_and_sa
     let mut scene = Scene::with_document();
     let apps = target("apps");
     scene.server(|server| {
-        server.next = Push::Loses("apps/kustomization.yaml", "resources: []\nnamePrefix: x-\n");
+        server.next = Push::Loses("apps/kustomization.yaml", "resources: []\ncrds: [x]\n");
     });
     let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
     let DraftResult::FolderRefused(issues) = &outcome.drafts[0].result else {
@@ -642,7 +642,7 @@ fn each_change_loss_and_refusal_raises_its_counters_by_one_and_no_other() {
         ]
     );
     // Nothing is known here of the push that was never answered, so its commit is somebody else's.
-    scene.server(|server| server.commit("apps/kustomization.yaml", "namePrefix: x-\n"));
+    scene.server(|server| server.commit("apps/kustomization.yaml", "crds: [x]\n"));
     assert_eq!(
         run(&mut scene, upsert("x", "5")),
         [
