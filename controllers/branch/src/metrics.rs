@@ -62,7 +62,7 @@ const DOCUMENTS: FamilySpec<5> = FamilySpec {
         "outcome",
     ],
     meaning: "Planned documents by outcome: written, deleted_live (the delete was observed), deleted_sweep (a \
-              snapshot lacks it), unchanged, refused or retained.",
+              snapshot lacks it), unchanged, refused, retained or left_out (the previews say why).",
     act: "Refusals increase: kubectl describe the GitTarget says why and what to do.",
 };
 const PLACEMENTS: FamilySpec<5> = FamilySpec {

@@ -179,6 +179,9 @@ pub struct Verdict {
     pub retained: BTreeSet<ResourceId>,
     /// Counts for the remaining objects.
     pub tally: Tally,
+    /// The first object that the planner left out, and why.
+    #[serde(default)]
+    pub left_out: Option<(ResourceId, String)>,
     /// Empty unless the folder is coordinated.
     #[serde(default)]
     pub findings: crate::applier::Findings,
@@ -235,6 +238,8 @@ pub enum DocumentOutcome {
     DeletedSweep,
     /// Already matches the live object.
     Unchanged,
+    /// The folder has no place for it, by design.
+    LeftOut,
 }
 
 impl DocumentOutcome {
@@ -245,6 +250,7 @@ impl DocumentOutcome {
             Self::DeletedLive => "deleted_live",
             Self::DeletedSweep => "deleted_sweep",
             Self::Unchanged => "unchanged",
+            Self::LeftOut => "left_out",
         }
     }
 }

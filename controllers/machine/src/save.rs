@@ -128,7 +128,12 @@ impl SaveWrite {
         let failure = match decided.map(|draft| &draft.result) {
             Some(DraftResult::Suspended) => Some(SUSPENDED.to_owned()),
             Some(DraftResult::FolderRefused(issues)) => describe_refusals(issues),
-            Some(DraftResult::Classified(verdict)) => describe_refusals(verdict.refused.values()),
+            Some(DraftResult::Classified(verdict)) => {
+                let left_out = verdict.left_out.as_ref();
+                describe_refusals(verdict.refused.values()).or_else(|| {
+                    left_out.map(|(object, why)| format!("{object} was not written: {why}"))
+                })
+            }
             None => {
                 let replay = cycle.replayed.iter().find(|replay| replay.id == self.write);
                 replay.and_then(|replay| describe_refusals(&replay.refusals))

@@ -82,6 +82,13 @@ impl Cycle<'_> {
                 edited.filter(|id| refused.contains_key(*id)),
             );
         }
+        let left_out = outcome
+            .decisions
+            .iter()
+            .find_map(|one| match &one.decision {
+                Decision::LeftOut { why } => Some((one.id.clone(), why.to_string())),
+                _ => None,
+            });
         let tally = tally(&draft.kind, &outcome);
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));
@@ -97,6 +104,7 @@ impl Cycle<'_> {
                 retained,
                 tally,
                 findings,
+                left_out,
             }))),
             Err((CommitError::Store(error), folder)) => refuse_folder(&error, &folder),
             Err((CommitError::CycleError(cycle_error), _)) => Err(cycle_error),

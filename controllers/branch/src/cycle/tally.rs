@@ -24,7 +24,8 @@ pub(super) fn tally(kind: &DraftKind, outcome: &Outcome) -> Tally {
                 DocumentOutcome::Written
             }
             Decision::Removed { .. } => deleted,
-            Decision::Retained { .. } | Decision::LeftOut { .. } | Decision::Refused(_) => continue,
+            Decision::LeftOut { .. } => DocumentOutcome::LeftOut,
+            Decision::Retained { .. } | Decision::Refused(_) => continue,
         };
         *tally
             .documents

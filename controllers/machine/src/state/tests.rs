@@ -401,6 +401,7 @@ impl World {
                 id: draft.id,
                 result: DraftResult::Classified(Box::new(Verdict {
                     findings: crate::applier::Findings::default(),
+                    left_out: None,
                     tally: Tally::default(),
                     write: Some(write.clone()),
                     refused: BTreeMap::new(),
@@ -577,6 +578,7 @@ fn what_a_job_refuses_under_settings_that_changed_meanwhile_is_asked_for_again()
             id: draft,
             result: DraftResult::Classified(Box::new(Verdict {
                 findings: crate::applier::Findings::default(),
+                left_out: None,
                 write: None,
                 refused: BTreeMap::from([(id, refusal)]),
                 retained: BTreeSet::new(),

@@ -182,6 +182,7 @@ fn a_window_that_matches_an_unpushed_commit_is_present_only_once_that_is_pushed(
         id: request.saves[0].write,
         result: DraftResult::Classified(Box::new(Verdict {
             findings: crate::applier::Findings::default(),
+            left_out: None,
             write: None,
             refused: BTreeMap::new(),
             retained: BTreeSet::new(),
@@ -199,6 +200,32 @@ fn a_window_that_matches_an_unpushed_commit_is_present_only_once_that_is_pushed(
     ));
     world.drain();
     assert_eq!(world.result("s"), (SaveResult::AlreadyPresent, None));
+}
+
+#[test]
+fn a_save_of_an_object_that_is_left_out_fails_with_the_reason() {
+    let mut world = World::settled();
+    world.send(delivery("a", "x", 1, "alice"));
+    world.save(save("s", "alice"));
+    world.pass(20_000);
+    let request = world.running.take().unwrap();
+    let mut outcome = world.outcome(
+        &CycleRequest {
+            publish: false,
+            ..request
+        },
+        End::Works,
+    );
+    if let DraftResult::Classified(verdict) = &mut outcome.drafts[0].result {
+        verdict.write = None;
+        verdict.left_out = Some((
+            object("x", 1).id().clone(),
+            "it may come from a chart".to_owned(),
+        ));
+    }
+    world.feed(Event::CycleDone(Box::new(outcome)));
+    let failure = "configmaps team-a/x was not written: it may come from a chart".to_owned();
+    assert_eq!(world.result("s"), (SaveResult::Failed(failure), None));
 }
 
 #[test]

@@ -242,6 +242,7 @@ impl Git {
             refused: BTreeMap::new(),
             retained: std::collections::BTreeSet::new(),
             findings,
+            left_out: None,
         }
     }
 }
