@@ -35,9 +35,6 @@
 {{- fail "replicaCount above 1 with persistence.enabled=true needs ReadWriteMany in persistence.accessModes; or use journal.store=redis instead of a volume" }}
 {{- end }}
 {{- end }}
-{{- if and (eq .Values.deploymentStrategy.type "RollingUpdate") (not $elects) }}
-{{- fail "deploymentStrategy.type=RollingUpdate needs leaderElection.enabled=true, or two Pods would write at once" }}
-{{- end }}
 {{- if and (eq .Values.journal.store "redis") (not (and .Values.queue.redis.addr $elects)) }}
 {{- fail "journal.store=redis needs queue.redis.addr and leaderElection.enabled=true" }}
 {{- end }}
