@@ -109,6 +109,7 @@ impl Repository {
     }
 
     /// Measures the real `kustomize build` of the first overlay.
+    #[allow(clippy::disallowed_methods, reason = "the baseline is another program")]
     fn build_with_kustomize(&self) -> Result<()> {
         let directory = tempfile::tempdir()?;
         for path in self.files.files.paths() {

@@ -142,7 +142,7 @@ fn every_problem_is_told_in_one_run() {
 
 #[test]
 fn rules_over_several_flags_are_checked() {
-    let cases: [(&[&str], &str); 11] = [
+    let cases: [(&[&str], &str); 10] = [
         (&["--redis-addr="], "--redis-addr"),
         (
             &[
