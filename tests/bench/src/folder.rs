@@ -39,7 +39,7 @@ pub(crate) fn generate_one_file(documents: usize) -> Result<Generated> {
     let document = |index| {
         let namespace = namespace(index);
         format!(
-            "---\napiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: config-{index:05}\n  namespace: {namespace}\n  labels:\n    app.kubernetes.io/name: service-{index}\ndata:\n  logLevel: info\n  round: \"0\" # counted by hand\n"
+            "---\napiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: config-{index:05}\n  namespace: {namespace}\ndata:\n  logLevel: info\n  round: \"0\" # counted by hand\n"
         )
     };
     let text: String = (0..documents).map(document).collect();
