@@ -6,6 +6,7 @@ use attribution::{Resolver, RouteStatus};
 use audit::transport::{MemoryTransport, RedisTransport};
 use audit::{Endpoint, Metrics, Settings, Tls, TlsFiles, Transport};
 use board::metrics::Registrar;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use model::{TypeId, Uid};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
@@ -87,6 +88,16 @@ impl Server {
         line: &str,
         body: &str,
     ) -> Option<u16> {
+        let stream = self.connect_tls(trusted, client, b"http/1.1").await?;
+        exchange(stream, line, body).await
+    }
+
+    async fn connect_tls(
+        &self,
+        trusted: &Authority,
+        client: Option<&CertifiedKey>,
+        protocol: &[u8],
+    ) -> Option<tokio_rustls::client::TlsStream<TcpStream>> {
         let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
         let mut roots = rustls::RootCertStore::empty();
         roots.add(certificate(&trusted.certificate())).unwrap();
@@ -95,7 +106,7 @@ impl Server {
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_root_certificates(roots);
-        let config = match client {
+        let mut config = match client {
             None => config.with_no_client_auth(),
             Some(client) => {
                 let key = PrivateKeyDer::from_pem_slice(client.key.as_bytes()).unwrap();
@@ -103,10 +114,11 @@ impl Server {
                 config.with_client_auth_cert(chain, key).unwrap()
             }
         };
+        config.alpn_protocols = vec![protocol.to_vec()];
         let stream = TcpStream::connect(self.address).await.unwrap();
         let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
         let stream = connector.connect("localhost".try_into().unwrap(), stream);
-        exchange(stream.await.ok()?, line, body).await
+        stream.await.ok()
     }
 
     async fn creator(&self, route: &str, uid: &str) -> String {
@@ -280,4 +292,41 @@ async fn without_redis_the_sender_is_asked_to_retry_and_this_replica_still_knows
     assert_eq!(server.creator("r", "one").await, "ann");
     let status = server.resolver.route_status("other");
     assert!(matches!(status, RouteStatus::TransportUnavailable { .. }));
+}
+
+#[tokio::test]
+async fn http2_is_served_only_when_it_is_enabled_and_the_expiry_is_reported() {
+    let directory = Workbench::new("audit").unwrap();
+    let authority = Authority::new("ca").unwrap();
+    let client = authority.issue_client("api", None).unwrap();
+    let files = install(&directory, &authority);
+    let expiry = prometheus::IntGauge::new("expiry", "help").unwrap();
+    let connect = async |http2| {
+        let tls = Tls::load(files.clone()).unwrap().with_http2(http2);
+        let tls = tls.reporting_expiry_to(expiry.clone());
+        let server = Server::start(settings(), Some(tls), MemoryTransport::default()).await;
+        (
+            server.connect_tls(&authority, Some(&client), b"h2").await,
+            server,
+        )
+    };
+    assert!(connect(false).await.0.is_none());
+    let (stream, server) = connect(true).await;
+    let stream = TokioIo::new(stream.unwrap());
+    let handshake = hyper::client::conn::http2::handshake(TokioExecutor::new(), stream);
+    let (mut sender, connection) = handshake.await.unwrap();
+    let mut tasks = JoinSet::new();
+    tasks.spawn(connection);
+    let body = http_body_util::Full::<bytes::Bytes>::from(event_list(&[created("one")]));
+    let request = http::Request::post("https://localhost/audit-webhook/r").body(body);
+    assert_eq!(
+        sender
+            .send_request(request.unwrap())
+            .await
+            .unwrap()
+            .status(),
+        200
+    );
+    assert_eq!(server.creator("r", "one").await, "ann");
+    assert!(expiry.get() > 0);
 }
