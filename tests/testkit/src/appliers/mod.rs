@@ -43,7 +43,10 @@ fn install_crds(admin: &Kubectl, paths: &[PathBuf]) -> Result<()> {
         admin.run(&arguments.chain(files.clone()).collect::<Vec<_>>())
     };
     run(&["apply", "--server-side", "--validate=false"])?;
-    run(&["wait", "--for=condition=Established", "--timeout=2m"]).map(drop)
+    // kubectl fails instead of waiting while a CRD has no conditions at all.
+    wait::until_ok("the CRDs", wait::GENEROUS, || {
+        run(&["wait", "--for=condition=Established"]).map(drop)
+    })
 }
 
 /// Waits until `/healthz` on that port answers with success.
