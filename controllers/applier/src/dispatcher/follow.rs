@@ -79,6 +79,8 @@ impl Dispatcher {
             }
             self.exchange().await;
             let read_request = self.read_request();
+            // Before the poll, so that an unresolved operation is never recorded without the applier's message.
+            self.check_deadline();
             match self.poll().await {
                 Ok(Some(outcome)) => break outcome,
                 Ok(None) => {
@@ -88,7 +90,11 @@ impl Dispatcher {
                 Err(error @ ApiError::NotFound(_)) => break Outcome::Failed(error.to_string()),
                 Err(error) => self.progress.problem = Some(Problem::from(error)),
             }
-            let interval = self.check_deadline();
+            let interval = match &self.running {
+                Some(running) if running.is_overdue => UNRESOLVED_POLL_INTERVAL,
+                Some(running) => poll_interval(running.patched_at),
+                None => Duration::ZERO,
+            };
             self.pause(interval).await;
         };
         self.complete(outcome).await;
@@ -180,20 +186,18 @@ impl Dispatcher {
         }
     }
 
-    /// Marks an old operation as unresolved. Returns the pause before the next poll.
-    fn check_deadline(&mut self) -> Duration {
+    /// Marks an old operation as unresolved.
+    fn check_deadline(&mut self) {
         let (Some(running), Some(operation)) =
             (&mut self.running, &mut self.record.status.operation)
         else {
-            return Duration::ZERO;
+            return;
         };
         let since = operation.requested_at.get_or_insert_with(now).0.as_second();
-        if now().0.as_second() - since < UNRESOLVED_AFTER_SECONDS {
-            return poll_interval(running.patched_at);
+        if now().0.as_second() - since >= UNRESOLVED_AFTER_SECONDS {
+            running.is_overdue = true;
+            operation.phase = OperationPhase::Unresolved;
         }
-        running.is_overdue = true;
-        operation.phase = OperationPhase::Unresolved;
-        UNRESOLVED_POLL_INTERVAL
     }
 
     /// Records the end of the operation and reports it to the branch writer.
