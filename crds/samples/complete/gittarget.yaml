@@ -63,4 +63,8 @@ spec:
           - age1qyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqs3290gq
         extractFromSecret: true
         generateWhenMissing: true
+  kustomize:
+    patches: Author
+    sharedFiles: Refuse
+  substitutions: Keep
   suspend: false

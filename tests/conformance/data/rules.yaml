@@ -1328,6 +1328,24 @@ cases:
     says:
       - "PLACE: Unsupported value: \"Sometimes\": supported values: \"Never\", \"OnEvent\", \"Always\""
   - at:
+      - GitTarget spec.kustomize.patches
+    accepted: Author
+    refused: Always
+    says:
+      - "PLACE: Unsupported value: \"Always\": supported values: \"ReadOnly\", \"Edit\", \"Author\""
+  - at:
+      - GitTarget spec.kustomize.sharedFiles
+    accepted: Edit
+    refused: Always
+    says:
+      - "PLACE: Unsupported value: \"Always\": supported values: \"Refuse\", \"Edit\""
+  - at:
+      - GitTarget spec.substitutions
+    accepted: Keep
+    refused: Always
+    says:
+      - "PLACE: Unsupported value: \"Always\": supported values: \"Refuse\", \"Keep\""
+  - at:
       - GitTarget spec.onRefusal
     accepted: Reapply
     refused: Retry

@@ -70,7 +70,7 @@ fn case_19_a_branch_that_is_hidden_from_pushes_is_refused_and_not_pushed_to_agai
     let cycle_error = scene.run(request(&[&apps], drafts)).cycle_error.unwrap();
     assert_eq!(cycle_error.kind, PublicationErrorKind::PushRefused);
     assert!(
-        cycle_error.message.contains("shows branch main to readers"),
+        cycle_error.message.contains("advertises branch main for fetch"),
         "{}",
         cycle_error.message
     );
