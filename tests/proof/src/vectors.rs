@@ -61,7 +61,7 @@ pub struct BadVector {
     document: usize,
 }
 
-/// The vectors of the contract.
+/// The test vectors for YAML edits.
 pub const ALL: &str = include_str!("../data/yaml-edit-vectors.json");
 
 /// Reads vectors from JSON.

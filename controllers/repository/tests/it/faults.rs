@@ -102,7 +102,7 @@ fn refused(outcome: PushOutcome) -> String {
 }
 
 #[test]
-fn case_1_a_server_that_dies_before_it_moves_the_branch_has_landed_nothing() {
+fn a_server_that_dies_before_it_moves_the_branch_has_landed_nothing() {
     let change = change();
     change.hook("pre-receive", "kill -9 $PPID\n");
     assert_ambiguous(&change.push(), &change.commit);
@@ -112,7 +112,7 @@ fn case_1_a_server_that_dies_before_it_moves_the_branch_has_landed_nothing() {
 }
 
 #[test]
-fn case_2_a_server_that_dies_after_it_moved_the_branch_has_landed_it_once() {
+fn a_server_that_dies_after_it_moved_the_branch_has_landed_it_once() {
     let change = change();
     change.hook("post-update", "kill -9 $PPID\n");
     let outcome = change.push();
@@ -126,7 +126,7 @@ fn case_2_a_server_that_dies_after_it_moved_the_branch_has_landed_it_once() {
 }
 
 #[test]
-fn case_3_a_report_that_is_cut_at_any_byte_is_never_taken_for_success() {
+fn a_report_that_is_cut_at_any_byte_is_never_taken_for_success() {
     const SEED: u64 = 20_261_130;
     println!("seed {SEED}");
     let change = change();
@@ -161,7 +161,7 @@ fn report(lines: &[&str]) -> String {
 }
 
 #[test]
-fn case_4_a_report_about_another_branch_says_nothing_about_ours() {
+fn a_report_about_another_branch_says_nothing_about_ours() {
     for lines in [
         &["unpack ok", "ok refs/heads/other"][..],
         &["unpack ok"],
@@ -180,7 +180,7 @@ fn case_4_a_report_about_another_branch_says_nothing_about_ours() {
 }
 
 #[test]
-fn case_5_6_a_gateway_that_fails_before_or_after_the_server_ran_makes_no_second_commit() {
+fn a_gateway_that_fails_before_or_after_the_server_ran_makes_no_second_commit() {
     let page = || {
         answer(
             "504 Gateway Timeout",
@@ -198,7 +198,7 @@ fn case_5_6_a_gateway_that_fails_before_or_after_the_server_ran_makes_no_second_
 }
 
 #[test]
-fn case_7_8_after_a_lost_answer_a_moved_branch_is_seen_with_our_commit_below_or_without() {
+fn after_a_lost_answer_a_moved_branch_is_seen_with_our_commit_below_or_without() {
     for (fate, landed) in [
         (Fate::Replace(String::new()), true),
         (Fate::Answer(String::new()), false),
@@ -226,7 +226,7 @@ fn case_7_8_after_a_lost_answer_a_moved_branch_is_seen_with_our_commit_below_or_
 }
 
 #[test]
-fn case_12_a_repository_that_gains_refs_meanwhile_gets_no_orphan() {
+fn a_repository_that_gains_refs_meanwhile_gets_no_orphan() {
     let bench = Bench::empty();
     let store = bench.store();
     let (attempt, _) = attempt(&store, None, &[write("a.yaml", "ours\n")]);
@@ -245,7 +245,7 @@ fn case_12_a_repository_that_gains_refs_meanwhile_gets_no_orphan() {
 }
 
 #[test]
-fn case_14_a_branch_that_is_deleted_after_the_comparison_has_moved_to_nowhere() {
+fn a_branch_that_is_deleted_after_the_comparison_has_moved_to_nowhere() {
     let change = change();
     let script = format!("{OUT_OF_QUARANTINE}git update-ref -d refs/heads/main\n");
     change.hook("pre-receive", &script);
@@ -257,7 +257,7 @@ fn case_14_a_branch_that_is_deleted_after_the_comparison_has_moved_to_nowhere() 
 }
 
 #[test]
-fn case_16_a_branch_that_somebody_else_creates_first_is_built_on() {
+fn a_branch_that_somebody_else_creates_first_is_built_on() {
     let change = change();
     let script = format!("{OUT_OF_QUARANTINE}git update-ref refs/heads/live main\n");
     change.hook("pre-receive", &script);
@@ -274,7 +274,7 @@ fn case_16_a_branch_that_somebody_else_creates_first_is_built_on() {
 }
 
 #[test]
-fn case_18_a_name_below_or_above_another_branch_is_refused_before_anything_is_sent() {
+fn a_name_below_or_above_another_branch_is_refused_before_anything_is_sent() {
     let change = change();
     let pushes = || {
         let requests = change.bench.server.requests().into_iter();
@@ -299,7 +299,7 @@ fn case_18_a_name_below_or_above_another_branch_is_refused_before_anything_is_se
 }
 
 #[test]
-fn case_19_every_way_of_protecting_a_branch_is_told_in_the_words_of_the_server() {
+fn every_way_of_protecting_a_branch_is_told_in_the_words_of_the_server() {
     let long = "echo \"$(yes no-entry | head -c 20000)\" >&2; exit 1\n";
     for (hook, script, words) in [
         (
@@ -356,7 +356,7 @@ fn noise(bytes: usize) -> String {
 }
 
 #[test]
-fn case_20_a_push_that_is_too_large_is_refused_and_a_large_one_lands() {
+fn a_push_that_is_too_large_is_refused_and_a_large_one_lands() {
     let change = change();
     let config = ["config", "receive.maxInputSize", "20000"];
     change.bench.origin.git(&config).unwrap();
@@ -372,7 +372,7 @@ fn case_20_a_push_that_is_too_large_is_refused_and_a_large_one_lands() {
 }
 
 #[test]
-fn case_22_an_empty_sha256_repository_gets_its_first_commit_and_takes_no_sha1_one() {
+fn an_empty_sha256_repository_gets_its_first_commit_and_takes_no_sha1_one() {
     let server = GitServer::start().unwrap();
     let origin = server
         .create_repository_of("app", testkit::ObjectFormat::Sha256)
@@ -410,7 +410,7 @@ fn case_22_an_empty_sha256_repository_gets_its_first_commit_and_takes_no_sha1_on
 }
 
 #[test]
-fn case_25_a_hook_that_takes_its_time_does_not_time_out_while_it_talks_or_within_the_limit() {
+fn a_hook_that_takes_its_time_does_not_time_out_while_it_talks_or_within_the_limit() {
     let change = change();
     change.hook("pre-receive", "sleep 4\n");
     let patient = Endpoint {
@@ -425,7 +425,7 @@ fn case_25_a_hook_that_takes_its_time_does_not_time_out_while_it_talks_or_within
 }
 
 #[test]
-fn case_30_fifty_thousand_refs_are_read_and_too_many_are_a_bounded_error() {
+fn fifty_thousand_refs_are_read_and_too_many_are_a_bounded_error() {
     let change = change();
     let mut packed = "# pack-refs with: peeled fully-peeled sorted \n".to_owned();
     for number in 0..50_000 {
@@ -449,7 +449,7 @@ fn case_30_fifty_thousand_refs_are_read_and_too_many_are_a_bounded_error() {
 }
 
 #[test]
-fn case_31_many_pushes_of_one_process_stay_few_packs() {
+fn many_pushes_of_one_process_stay_few_packs() {
     const PUSHES: usize = 120;
     let change = change();
     let Change {
@@ -484,7 +484,7 @@ fn case_31_many_pushes_of_one_process_stay_few_packs() {
 }
 
 #[test]
-fn case_32_a_branch_that_is_set_back_is_built_on_where_it_is() {
+fn a_branch_that_is_set_back_is_built_on_where_it_is() {
     let change = change();
     let Change {
         bench,
@@ -511,7 +511,7 @@ fn case_32_a_branch_that_is_set_back_is_built_on_where_it_is() {
 }
 
 #[test]
-fn case_34_the_last_file_of_the_repository_can_go() {
+fn the_last_file_of_the_repository_can_go() {
     let bench = Bench::seeded(&[("x/a.yaml", "a: 1\n")]);
     let (mut remote, mut store, tip) = bench.fetched();
     let (empty, none) = attempt(&store, Some(&tip), &[remove("x/a.yaml")]);
@@ -525,7 +525,7 @@ fn case_34_the_last_file_of_the_repository_can_go() {
 }
 
 #[test]
-fn case_35_a_push_that_is_called_off_sent_nothing_or_is_settled_by_looking() {
+fn a_push_that_is_called_off_sent_nothing_or_is_settled_by_looking() {
     let change = change();
     let asked = Arc::new(AtomicUsize::new(0));
     let silent = Relay::start(change.bench.server.address(), {

@@ -1,4 +1,4 @@
-//! Behind a proxy that the environment names (case 26). The environment belongs to a process, so each row is a process
+//! Behind a proxy that the environment names. The environment belongs to a process, so each row is a process
 //! of its own: this program, started again.
 #![allow(
     clippy::unwrap_used,

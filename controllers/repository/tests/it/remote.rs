@@ -117,7 +117,7 @@ fn push_commits(clone: &testkit::GitClone, count: usize) {
 }
 
 #[test]
-fn case_32_b147_the_merge_of_a_branch_older_than_the_store_does_not_bring_the_whole_history() {
+fn the_merge_of_a_branch_older_than_the_store_does_not_bring_the_whole_history() {
     let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
     let clone = bench.server.clone("app").unwrap();
     let oldest = commit_id(&clone.head().unwrap());
@@ -147,7 +147,7 @@ fn case_32_b147_the_merge_of_a_branch_older_than_the_store_does_not_bring_the_wh
 }
 
 #[test]
-fn case_32_after_catching_up_took_too_long_the_commit_is_fetched_alone() {
+fn after_catching_up_took_too_long_the_commit_is_fetched_alone() {
     let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
     let (_, mut store, known) = bench.fetched();
     let clone = bench.server.clone("app").unwrap();
@@ -162,7 +162,7 @@ fn case_32_after_catching_up_took_too_long_the_commit_is_fetched_alone() {
 }
 
 #[test]
-fn case_7_history_that_was_left_out_is_fetched_to_a_depth_in_both_protocols() {
+fn history_that_was_left_out_is_fetched_to_a_depth_in_both_protocols() {
     for dropped in ["nothing", "git-protocol"] {
         let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
         push_commits(&bench.server.clone("app").unwrap(), 5);
@@ -189,7 +189,7 @@ fn case_7_history_that_was_left_out_is_fetched_to_a_depth_in_both_protocols() {
 }
 
 #[test]
-fn case_21_a_server_that_is_shallow_itself_is_read_and_written() {
+fn a_server_that_is_shallow_itself_is_read_and_written() {
     let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
     let clone = bench.server.clone("app").unwrap();
     let oldest = clone.head().unwrap();

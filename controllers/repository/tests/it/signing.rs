@@ -197,7 +197,7 @@ fn taken_apart(commit: &str) -> (String, String) {
 }
 
 #[test]
-fn case_33_git_and_ssh_keygen_accept_every_kind_of_key_in_both_formats() {
+fn git_and_ssh_keygen_accept_every_kind_of_key_in_both_formats() {
     let keys = TempDir::new().unwrap();
     for kind in &KINDS {
         let key = read(&keygen(keys.path(), kind), kind.passphrase).unwrap();
@@ -210,7 +210,7 @@ fn case_33_git_and_ssh_keygen_accept_every_kind_of_key_in_both_formats() {
 }
 
 #[test]
-fn case_33_equal_commits_have_equal_signatures_with_every_kind_of_key() {
+fn equal_commits_have_equal_signatures_with_every_kind_of_key() {
     let keys = TempDir::new().unwrap();
     for kind in &KINDS {
         let pem = keygen(keys.path(), kind);
@@ -220,7 +220,7 @@ fn case_33_equal_commits_have_equal_signatures_with_every_kind_of_key() {
 }
 
 #[test]
-fn case_33_a_signed_commit_takes_any_name_and_another_author_than_committer() {
+fn a_signed_commit_takes_any_name_and_another_author_than_committer() {
     let long = "x".repeat(400);
     for (name, email) in [
         ("Alice", "alice@example.com"),

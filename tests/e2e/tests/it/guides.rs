@@ -1,4 +1,4 @@
-//! The worked examples of the guides, cut out of their pages and run. Only the address of the host is another one.
+//! The worked examples under `docs/`, cut out of their pages and run. Only the address of the host differs.
 
 use std::fs;
 use std::process::Command;
@@ -53,7 +53,7 @@ impl Reader {
         assert!(output.status.success(), "{lines}{output:?}");
     }
 
-    /// Applies a provider, and mirrors an edit through it with the target of the guide to messages.
+    /// Applies a provider, and mirrors an edit through it with the target of `docs/commit-messages.md`.
     fn mirrors(&self, provider: &str, name: &str, to: &Repository) {
         let admin = &self.stage.admin;
         admin.apply(provider).unwrap();

@@ -133,7 +133,7 @@ fn delete_key(stage: &Stage) {
 }
 
 #[test]
-fn case_33_commits_are_signed_with_the_key_that_the_status_shows() {
+fn commits_are_signed_with_the_key_that_the_status_shows() {
     let stage = Stage::start(Setting::default()).unwrap();
     stage.wait_current("demo").unwrap();
     publish(&stage, "before", "plain");

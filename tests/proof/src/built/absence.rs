@@ -1,4 +1,4 @@
-//! A11 and A13: objects without a document that may be written go, and come back.
+//! Objects without a document that may be written go, and come back.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! A12: bases, patches, labels and annotations are read and never written.
+//! Bases, patches, labels and annotations are read and never written.
 
 use model::IssueKind;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! A11: a live value of a generated ConfigMap goes back to what the generator reads.
+//! A live value of a generated ConfigMap goes back to what the generator reads.
 
 use serde_json::{Map, Value, json};
 

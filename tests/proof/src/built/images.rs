@@ -1,4 +1,4 @@
-//! A10, the images: a live image goes to the entry that supplied it.
+//! A live image goes to the entry that supplied it.
 
 use model::IssueKind;
 use serde_json::{Value, json};

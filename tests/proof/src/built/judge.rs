@@ -295,7 +295,7 @@ fn shown(outcome: &Outcome, before: &FilesInMemory) -> String {
         .unwrap_or_else(|error| error.to_string())
 }
 
-/// E6 and PI-6: what a preview shows, in another order and on a folder that is known, is what is done.
+/// What a preview shows, in another order and on a folder that is known, is what is done.
 fn preview(
     case: &Case,
     outcome: &Outcome,
@@ -327,7 +327,7 @@ fn preview(
     Ok(())
 }
 
-/// ST-10: on what came out there is nothing left to do.
+/// On what came out there is nothing left to do.
 fn settled(
     case: &Case,
     landed: &[Happening],

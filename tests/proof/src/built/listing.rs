@@ -1,4 +1,4 @@
-//! A8 and A14: documents that come and go, with the lists that name them.
+//! Documents that come and go, with the lists that name them.
 
 use manifests::Placement;
 use model::Sensitivity;

@@ -1,10 +1,10 @@
-//! The contract of folders that kustomize builds, construct by construct: what people keep, what happens to the
+//! The behaviour of folders that kustomize builds, construct by construct: what people keep, what happens to the
 //! objects that are built, and which input must say so.
 //!
 //! A [`Row`] stands for one rule or some; its cases are drawn from a seed. Kustomize's own library judges: it builds the
 //! folder before and after, and what it builds is what is live, or the edit was refused and no byte changed. Reading
 //! order: [`case`] is what happens, [`draft`] makes a folder in many hands, [`judge`] compares, [`table`] runs and
-//! counts. The rows themselves stand in one file for each section of the contract.
+//! counts. The rows themselves are in one file per topic.
 
 mod absence;
 mod context;
@@ -47,7 +47,7 @@ pub fn all() -> Vec<Row> {
     sections.concat()
 }
 
-/// One line of the contract.
+/// One rule for kustomize folders, and how it is checked.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
     /// The rules that it stands for.

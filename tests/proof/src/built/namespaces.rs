@@ -1,4 +1,4 @@
-//! A9: namespaces that kustomizations give.
+//! Namespaces that kustomizations give.
 
 use serde_json::Value;
 

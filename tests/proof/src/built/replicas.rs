@@ -1,4 +1,4 @@
-//! A10, the counts: a live count goes to the entry that supplied it.
+//! A live count goes to the entry that supplied it.
 
 use model::IssueKind;
 use serde_json::{Value, json};

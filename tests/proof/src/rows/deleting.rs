@@ -1,4 +1,4 @@
-//! A14: documents whose object is gone.
+//! Documents whose object is gone.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use super::objects::{Kind, TEAM, id_of, live, object};
 use super::tweak::some;
 use crate::rng::Rng;
 
-/// The rows of A14.
+/// The rows about deleted objects.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(

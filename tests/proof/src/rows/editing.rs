@@ -1,4 +1,4 @@
-//! A6: an object with a document is edited in it.
+//! An object with a document is edited in it.
 
 use manifests::Intent;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use super::objects::{Kind, TEAM, container, live, number, word};
 use super::tweak::{Tweak, some};
 use crate::rng::Rng;
 
-/// The rows of A6.
+/// The rows about edits in place.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(

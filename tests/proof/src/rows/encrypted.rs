@@ -1,4 +1,4 @@
-//! A16: what is encrypted.
+//! What is encrypted.
 
 use manifests::Intent;
 use manifests::plan::PruneMode;
@@ -13,7 +13,7 @@ use super::placing::built_in;
 use super::tweak::Tweak;
 use crate::rng::Rng;
 
-/// The rows of A16 about Secrets that are new.
+/// The rows about Secrets that are new.
 pub fn new_ones() -> Vec<Row> {
     vec![
         Row::promised("SE-1", "a new Secret is encrypted, and shown nowhere", se_1),
@@ -45,7 +45,7 @@ pub fn new_ones() -> Vec<Row> {
     ]
 }
 
-/// The rows of A16 about Secrets that have a document.
+/// The rows about Secrets that have a document.
 pub fn held_ones() -> Vec<Row> {
     vec![
         Row::promised(

@@ -1,11 +1,11 @@
-//! The contract of plain folders, rule by rule: folders that people keep, what happens to their objects, and what
+//! The behaviour of plain folders, rule by rule: folders that people keep, what happens to their objects, and what
 //! must come of it.
 //!
 //! A [`Row`] stands for one rule or some. Where an edit can exercise it, cases are drawn from a seed: [`hand`]
 //! writes the documents in many styles, [`objects`] and [`tweak`] are the objects and what happens to them, and
 //! [`case`] puts them together and says what each document must become. The judge then has them planned and
 //! compares bytes, lines, remarks and what other readers read. Where no edit can, one case and its twin are
-//! checked. The rows themselves stand in one file for each section of the contract. [`table`] runs and counts.
+//! checked. The rows themselves are in one file per topic. [`table`] runs and counts.
 
 mod deleting;
 mod editing;
@@ -59,14 +59,14 @@ pub fn all() -> Vec<Row> {
     sections.concat()
 }
 
-/// One line of the contract.
+/// One rule of the planner, and how it is checked.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
     /// The rules that it stands for.
     pub rules: &'static str,
     /// What they promise, in a few words.
     pub what: &'static str,
-    /// Whether the guide promises it, so that a refusal that nobody asked for is a fault.
+    /// Whether the edit must succeed, so that an unexpected refusal fails the test.
     pub promised: bool,
     /// How it is proved.
     pub proof: Proof,
@@ -82,7 +82,7 @@ pub enum Proof {
 }
 
 impl Row {
-    /// A row that the guide promises.
+    /// A row whose edits must succeed.
     pub const fn promised(
         rules: &'static str,
         what: &'static str,

@@ -1,4 +1,4 @@
-//! A9: whether documents carry their namespace.
+//! Whether documents carry their namespace.
 
 use model::RefusalCode;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use super::placing::built_in;
 use super::tweak::some;
 use crate::rng::Rng;
 
-/// The rows of A9.
+/// The rows about namespaces in documents.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(

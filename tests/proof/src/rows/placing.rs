@@ -1,4 +1,4 @@
-//! A7 and A8: where the document of a new object goes.
+//! Where the document of a new object goes.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use super::objects::{Kind, id_of, object, word};
 use super::tweak::{Tweak, some};
 use crate::rng::Rng;
 
-/// The rows of A7 and A8.
+/// The rows about placement.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -69,7 +69,7 @@ pub(super) fn newcomer(draft: &mut Draft<'_>, kind: Kind) -> Value {
     draft.arrives(&value)
 }
 
-/// The built-in path, as the guide words it.
+/// The built-in path, as `docs/placement.md` describes it.
 pub(super) fn built_in(value: &Value) -> RepoPath {
     let id = id_of(value);
     let namespace = id

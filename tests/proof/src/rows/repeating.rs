@@ -1,4 +1,4 @@
-//! A20: what was decided is done again on a newer tip, and what comes with a first write.
+//! What was decided is done again on a newer tip, and what comes with a first write.
 
 use manifests::plan::{DecidedActions, Mode, PruneMode};
 use manifests::{Folder, Intent};
@@ -13,7 +13,7 @@ use super::placing::built_in;
 use super::tweak::some;
 use crate::rng::Rng;
 
-/// The rows of A20.
+/// The rows about replays and first writes.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(

@@ -1,4 +1,4 @@
-//! A15: files of several documents.
+//! Files of several documents.
 
 use model::RefusalCode;
 
@@ -11,7 +11,7 @@ use super::placing::built_in;
 use super::tweak::{Tweak, some};
 use crate::rng::Rng;
 
-/// The rows of A15.
+/// The rows about files of several documents.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -94,7 +94,7 @@ fn md_3(rng: &mut Rng) -> Option<Case> {
         }
     }
     if draft.rng.once_in(2) {
-        // A file whose last document is open text takes no other, which MD-5 is about.
+        // A file whose last document is open text takes no further document, so this one is not left open.
         draft.framing(&file).open = false;
         draft.framing(&file).closed = false;
         let new = draft.object(Kind::ConfigMap);

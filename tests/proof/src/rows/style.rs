@@ -1,4 +1,4 @@
-//! A19: what a person wrote stays as it was written.
+//! What a person wrote stays as it was written.
 
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use super::tweak::{Tweak, some};
 use crate::change::AWKWARD;
 use crate::rng::Rng;
 
-/// The rows of A19. ST-10, that nothing is left to do afterwards, is asked of every case of every row.
+/// The rows about style. Every case of every row also checks that nothing is left to do afterwards.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised("ST-1", "remarks stay, and stay in their place", st_1),

@@ -1,4 +1,4 @@
-//! A18: what an applier fills in.
+//! What an applier fills in.
 
 use model::RefusalCode;
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use super::objects::{Kind, word};
 use super::tweak::Tweak;
 use crate::rng::Rng;
 
-/// The rows of A18.
+/// The rows about substitution tokens.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(

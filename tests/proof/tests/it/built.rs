@@ -1,4 +1,4 @@
-//! Every row of the contract of folders that kustomize builds: built to what is live, or refused and unchanged.
+//! Every row for folders that kustomize builds: built to what is live, or refused and unchanged.
 #![allow(
     clippy::print_stdout,
     reason = "a test prints the table that it counted"

@@ -1,4 +1,4 @@
-//! Every row of the contract of plain folders: right or refused by name, and what the guide promises never refused.
+//! Every row for plain folders: right or refused by name, and never refused if the edit must succeed.
 #![allow(
     clippy::print_stdout,
     reason = "a test prints the table that it counted"

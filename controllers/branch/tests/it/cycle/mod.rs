@@ -62,7 +62,7 @@ fn what_was_refused_is_made_anew_by_another_committer() {
 }
 
 #[test]
-fn case_19_a_branch_that_is_hidden_from_pushes_is_refused_and_not_pushed_to_again() {
+fn a_branch_that_is_hidden_from_pushes_is_refused_and_not_pushed_to_again() {
     let mut scene = Scene::with_document();
     scene.server(|server| server.next = Push::Hides);
     let apps = target("apps");
@@ -70,7 +70,9 @@ fn case_19_a_branch_that_is_hidden_from_pushes_is_refused_and_not_pushed_to_agai
     let cycle_error = scene.run(request(&[&apps], drafts)).cycle_error.unwrap();
     assert_eq!(cycle_error.kind, PublicationErrorKind::PushRefused);
     assert!(
-        cycle_error.message.contains("advertises branch main for fetch"),
+        cycle_error
+            .message
+            .contains("advertises branch main for fetch"),
         "{}",
         cycle_error.message
     );

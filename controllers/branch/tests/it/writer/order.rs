@@ -240,7 +240,7 @@ fn what_was_published_while_the_disk_was_full_is_not_published_again_by_the_next
 }
 
 #[test]
-fn case_7_an_unanswered_push_is_found_far_below_the_tip_although_the_store_is_lost() {
+fn an_unanswered_push_is_found_far_below_the_tip_although_the_store_is_lost() {
     with_places(|server, places| async move {
         let repository = server.repository("platform").unwrap();
         let tip = || model::CommitId::new(repository.branch("main").unwrap()).unwrap();

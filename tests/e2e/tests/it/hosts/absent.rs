@@ -5,20 +5,20 @@ use e2e::stage::{FOLDER, Stage};
 use super::{Tenant, cases, stage, together};
 
 #[test]
-fn case_12_13_14_what_is_absent_is_begun_where_it_belongs_or_said_to_be_missing() {
+fn what_is_absent_is_begun_where_it_belongs_or_said_to_be_missing() {
     // Looked at often, so that what people do to a branch is noticed without an edit.
     let mut stage = stage(&["--git-refresh-interval=3s"]);
     together(
         &stage,
         cases![
-            case_12_an_empty_repository_gains_refs,
-            case_12_an_empty_repository_gets_its_first_commit,
-            case_13_a_detached_head,
-            case_13_a_head_without_a_branch_and_a_named_parent,
+            an_empty_repository_gains_refs,
+            an_empty_repository_gets_its_first_commit,
+            a_detached_head,
+            a_head_without_a_branch_and_a_named_parent,
             a_head_without_a_branch,
             a_repository_with_a_tag_alone,
-            case_14_a_deleted_branch_with_a_named_parent,
-            case_14_the_default_branch_is_deleted,
+            a_deleted_branch_with_a_named_parent,
+            the_default_branch_is_deleted,
             a_merged_branch_is_deleted,
             a_branch_on_which_nothing_happens,
             a_branch_that_waits_while_its_parent_goes_on,
@@ -29,7 +29,7 @@ fn case_12_13_14_what_is_absent_is_begun_where_it_belongs_or_said_to_be_missing(
     stage.stop_operator().unwrap();
 }
 
-fn case_12_an_empty_repository_gains_refs(stage: &Stage, case: &str) {
+fn an_empty_repository_gains_refs(stage: &Stage, case: &str) {
     let place = Tenant::empty(stage, case);
     let mut mirror = place.mirror();
     "live".clone_into(&mut mirror.branch);
@@ -43,7 +43,7 @@ fn case_12_an_empty_repository_gains_refs(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first"]);
 }
 
-fn case_12_an_empty_repository_gets_its_first_commit(stage: &Stage, case: &str) {
+fn an_empty_repository_gets_its_first_commit(stage: &Stage, case: &str) {
     let place = Tenant::empty(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
@@ -53,7 +53,7 @@ fn case_12_an_empty_repository_gets_its_first_commit(stage: &Stage, case: &str) 
     place.check_edits(&oracle, "settings", &["first", "second"]);
 }
 
-fn case_13_a_detached_head(stage: &Stage, case: &str) {
+fn a_detached_head(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let before = place.tip("main");
     let detach = ["update-ref", "--no-deref", "HEAD", &before];
@@ -67,7 +67,7 @@ fn case_13_a_detached_head(stage: &Stage, case: &str) {
     assert_eq!(oracle.commits().unwrap().len(), 2);
 }
 
-fn case_13_a_head_without_a_branch_and_a_named_parent(stage: &Stage, case: &str) {
+fn a_head_without_a_branch_and_a_named_parent(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let before = place.tip("main");
     let dangle = ["symbolic-ref", "HEAD", "refs/heads/nowhere"];
@@ -156,7 +156,7 @@ fn a_named_parent_that_is_missing(stage: &Stage, case: &str) {
     );
 }
 
-fn case_14_a_deleted_branch_with_a_named_parent(stage: &Stage, case: &str) {
+fn a_deleted_branch_with_a_named_parent(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let branch = ["branch", "stable", "main"];
     place.repository.git(&branch).unwrap();
@@ -187,7 +187,7 @@ fn case_14_a_deleted_branch_with_a_named_parent(stage: &Stage, case: &str) {
     );
 }
 
-fn case_14_the_default_branch_is_deleted(stage: &Stage, case: &str) {
+fn the_default_branch_is_deleted(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");

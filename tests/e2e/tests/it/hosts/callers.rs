@@ -11,22 +11,22 @@ use testkit::{Access, GitServer, Shown, wait};
 use super::{Tenant, cases, stage, together};
 
 #[test]
-fn case_9_10_11_20_24_27_who_is_not_let_in_says_why_and_goes_on_when_it_is() {
+fn who_is_not_let_in_says_why_and_goes_on_when_it_is() {
     let mut stage = stage(&[]);
     together(
         &stage,
         cases![
-            case_9_a_token_expires_before_the_session,
-            case_9_a_token_expires_within_the_session,
-            case_9_a_token_is_replaced,
-            case_10_a_token_that_may_only_read,
-            case_11_a_page_to_log_in,
-            case_11_the_other_service_answers,
-            case_20_a_push_that_is_too_large,
-            case_24_a_redirect_on_the_same_host,
-            case_24_a_redirect_to_another_host,
-            case_24_a_redirect_of_a_push,
-            case_27_certificates,
+            a_token_expires_before_the_session,
+            a_token_expires_within_the_session,
+            a_token_is_replaced,
+            a_token_that_may_only_read,
+            a_page_to_log_in,
+            the_other_service_answers,
+            a_push_that_is_too_large,
+            a_redirect_on_the_same_host,
+            a_redirect_to_another_host,
+            a_redirect_of_a_push,
+            certificates,
         ],
     );
     stage.stop_operator().unwrap();
@@ -66,17 +66,17 @@ fn unauthorized() -> Fate {
     Fate::Answer(answer("401 Unauthorized", &header, "who are you?"))
 }
 
-fn case_9_a_token_expires_before_the_session(stage: &Stage, case: &str) {
+fn a_token_expires_before_the_session(stage: &Stage, case: &str) {
     let words = "service=git-receive-pack";
     answered(stage, case, words, unauthorized(), "(HTTP 401)");
 }
 
-fn case_9_a_token_expires_within_the_session(stage: &Stage, case: &str) {
+fn a_token_expires_within_the_session(stage: &Stage, case: &str) {
     let words = "/git-receive-pack ";
     answered(stage, case, words, unauthorized(), "(HTTP 401)");
 }
 
-fn case_9_a_token_is_replaced(stage: &Stage, case: &str) {
+fn a_token_is_replaced(stage: &Stage, case: &str) {
     let host = host();
     let place = Tenant::seeded_at(&host, stage, case);
     place.start(&place.mirror());
@@ -91,7 +91,7 @@ fn case_9_a_token_is_replaced(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["before", "first"]);
 }
 
-fn case_10_a_token_that_may_only_read(stage: &Stage, case: &str) {
+fn a_token_that_may_only_read(stage: &Stage, case: &str) {
     let host = host();
     let place = Tenant::seeded_at(&host, stage, case);
     place.start(&place.mirror());
@@ -110,7 +110,7 @@ fn case_10_a_token_that_may_only_read(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first"]);
 }
 
-fn case_11_a_page_to_log_in(stage: &Stage, case: &str) {
+fn a_page_to_log_in(stage: &Stage, case: &str) {
     let header = [("content-type", "text/html")];
     let page = answer("200 OK", &header, "<form>Password: <input></form>");
     answered(
@@ -122,7 +122,7 @@ fn case_11_a_page_to_log_in(stage: &Stage, case: &str) {
     );
 }
 
-fn case_11_the_other_service_answers(stage: &Stage, case: &str) {
+fn the_other_service_answers(stage: &Stage, case: &str) {
     let kind = "application/x-git-upload-pack-advertisement";
     let other = answer("200 OK", &[("content-type", kind)], "0000");
     answered(
@@ -134,7 +134,7 @@ fn case_11_the_other_service_answers(stage: &Stage, case: &str) {
     );
 }
 
-fn case_20_a_push_that_is_too_large(stage: &Stage, case: &str) {
+fn a_push_that_is_too_large(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
@@ -154,7 +154,7 @@ fn case_20_a_push_that_is_too_large(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first"]);
 }
 
-fn case_24_a_redirect_on_the_same_host(stage: &Stage, case: &str) {
+fn a_redirect_on_the_same_host(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let name = place.name.clone();
     let relay = Relay::start(stage.git.address(), move |line| {
@@ -173,7 +173,7 @@ fn case_24_a_redirect_on_the_same_host(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first"]);
 }
 
-fn case_24_a_redirect_to_another_host(stage: &Stage, case: &str) {
+fn a_redirect_to_another_host(stage: &Stage, case: &str) {
     // Whoever it leads to takes everybody, and notes who brings a credential.
     let other = GitServer::start().unwrap();
     let theirs = Tenant::seeded_at(&other, stage, case);
@@ -200,7 +200,7 @@ fn case_24_a_redirect_to_another_host(stage: &Stage, case: &str) {
     assert!(requests.iter().all(|one| !one.authorized), "{requests:?}");
 }
 
-fn case_24_a_redirect_of_a_push(stage: &Stage, case: &str) {
+fn a_redirect_of_a_push(stage: &Stage, case: &str) {
     let location = [("location", "/elsewhere.git/git-receive-pack")];
     answered(
         stage,
@@ -211,7 +211,7 @@ fn case_24_a_redirect_of_a_push(stage: &Stage, case: &str) {
     );
 }
 
-fn case_27_certificates(stage: &Stage, case: &str) {
+fn certificates(stage: &Stage, case: &str) {
     let host = GitServer::builder()
         .tls()
         .access(Access::basic(GIT_USER, GIT_PASSWORD))

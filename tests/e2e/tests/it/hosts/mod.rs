@@ -1,10 +1,9 @@
 //! How hosts fail, between the built operator and an unmodified `git http-backend` or `sshd`; a fresh clone by the real git
 //! judges what became of it.
 //!
-//! Cases are numbered as the crate `repository` numbers them. Cases that can share an operator run side by side, each
-//! with a repository and a namespace of its own, because most of their time is waiting. What the wire cannot carry to the
-//! operator is proved in `repository`: 4, 21, 23, 26, 28 to 30, 33, 34. Of case 23 the push options are left
-//! out: nothing configures any.
+//! Cases that can share an operator run side by side, each with a repository and a namespace of its own, because most of
+//! their time is waiting. The tests of the crate `repository` cover the rest, such as a report about another branch,
+//! shallow servers, proxies and very many refs. Push options are not tested: nothing configures any.
 
 mod absent;
 mod callers;

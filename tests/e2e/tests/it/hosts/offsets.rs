@@ -16,33 +16,33 @@ const ROUNDS: u64 = 2;
 const BYTES: usize = 200_000;
 
 #[test]
-fn case_3_7_8_35_a_connection_that_breaks_at_any_byte_loses_no_edit_and_doubles_none() {
+fn a_connection_that_breaks_at_any_byte_loses_no_edit_and_doubles_none() {
     let mut stage = stage(&["--git-call-timeout=5s"]);
     together(
         &stage,
         cases![
-            case_8_the_pack_is_cut,
-            case_8_the_pack_stalls,
-            case_3_the_answer_is_cut,
-            case_7_the_answer_stalls,
+            the_pack_is_cut,
+            the_pack_stalls,
+            the_answer_is_cut,
+            the_answer_stalls,
         ],
     );
     stage.stop_operator().unwrap();
 }
 
-fn case_8_the_pack_is_cut(stage: &Stage, case: &str) {
+fn the_pack_is_cut(stage: &Stage, case: &str) {
     breaks(stage, case, Way::ToServer, Break::Cut);
 }
 
-fn case_8_the_pack_stalls(stage: &Stage, case: &str) {
+fn the_pack_stalls(stage: &Stage, case: &str) {
     breaks(stage, case, Way::ToServer, Break::Stall);
 }
 
-fn case_3_the_answer_is_cut(stage: &Stage, case: &str) {
+fn the_answer_is_cut(stage: &Stage, case: &str) {
     breaks(stage, case, Way::ToClient, Break::Cut);
 }
 
-fn case_7_the_answer_stalls(stage: &Stage, case: &str) {
+fn the_answer_stalls(stage: &Stage, case: &str) {
     breaks(stage, case, Way::ToClient, Break::Stall);
 }
 

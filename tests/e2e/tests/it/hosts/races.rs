@@ -5,17 +5,17 @@ use e2e::stage::{FOLDER, Stage};
 use super::{OUT_OF_QUARANTINE, Tenant, cases, stage, together};
 
 #[test]
-fn case_15_16_17_32_whoever_was_faster_is_built_on_and_nobody_is_overwritten() {
+fn whoever_was_faster_is_built_on_and_nobody_is_overwritten() {
     let mut stage = stage(&[]);
     together(
         &stage,
         cases![
             somebody_pushes_between_two_edits,
-            case_15_the_branch_moves_within_the_session,
-            case_16_somebody_creates_the_branch_first,
-            case_17_the_parent_moves_before_the_branch_is_created,
-            case_32_the_branch_is_set_back,
-            case_32_the_branch_is_rewritten_from_another_root,
+            the_branch_moves_within_the_session,
+            somebody_creates_the_branch_first,
+            the_parent_moves_before_the_branch_is_created,
+            the_branch_is_set_back,
+            the_branch_is_rewritten_from_another_root,
             somebody_commits_the_same_bytes_first,
             whatever_is_beside_the_folder_stays,
         ],
@@ -46,7 +46,7 @@ fn somebody_pushes_between_two_edits(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first", "second", "third"]);
 }
 
-fn case_15_the_branch_moves_within_the_session(stage: &Stage, case: &str) {
+fn the_branch_moves_within_the_session(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     within_the_next_push(
@@ -62,7 +62,7 @@ fn case_15_the_branch_moves_within_the_session(stage: &Stage, case: &str) {
     assert_eq!(place.pushes(), 2, "one replay");
 }
 
-fn case_16_somebody_creates_the_branch_first(stage: &Stage, case: &str) {
+fn somebody_creates_the_branch_first(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "live".clone_into(&mut mirror.branch);
@@ -79,7 +79,7 @@ fn case_16_somebody_creates_the_branch_first(stage: &Stage, case: &str) {
     assert_eq!(subjects.len(), 3, "{subjects:?}");
 }
 
-fn case_17_the_parent_moves_before_the_branch_is_created(stage: &Stage, case: &str) {
+fn the_parent_moves_before_the_branch_is_created(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
     "live".clone_into(&mut mirror.branch);
@@ -93,7 +93,7 @@ fn case_17_the_parent_moves_before_the_branch_is_created(stage: &Stage, case: &s
     assert_eq!(place.tip("live~1"), theirs);
 }
 
-fn case_32_the_branch_is_set_back(stage: &Stage, case: &str) {
+fn the_branch_is_set_back(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");
@@ -109,7 +109,7 @@ fn case_32_the_branch_is_set_back(stage: &Stage, case: &str) {
     assert_eq!(values.last().unwrap(), "third");
 }
 
-fn case_32_the_branch_is_rewritten_from_another_root(stage: &Stage, case: &str) {
+fn the_branch_is_rewritten_from_another_root(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     place.publish("settings", "first");

@@ -11,17 +11,17 @@ use super::{Tenant, cases, stage, together};
 const TOKEN: &str = "ghp_9kD2wQe7RtYuIoPaSdFgHjKlZxCvBnM1q2W3";
 
 #[test]
-fn case_18_19_25_a_refusal_is_told_in_the_hosts_words_and_what_waited_lands_by_itself() {
+fn a_refusal_is_told_in_the_hosts_words_and_what_waited_lands_by_itself() {
     let mut stage = stage(&[]);
     together(
         &stage,
         cases![
             an_update_hook_refuses,
             a_pre_receive_hook_refuses,
-            case_19_a_hidden_branch,
-            case_18_a_lock_is_held,
-            case_18_names_that_git_cannot_keep_together,
-            case_25_a_hook_that_takes_35_seconds,
+            a_hidden_branch,
+            a_lock_is_held,
+            names_that_git_cannot_keep_together,
+            a_hook_that_takes_35_seconds,
         ],
     );
     stage.stop_operator().unwrap();
@@ -124,7 +124,7 @@ done
     assert_eq!(oracle.commits().unwrap().len(), 2);
 }
 
-fn case_19_a_hidden_branch(stage: &Stage, case: &str) {
+fn a_hidden_branch(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
@@ -144,7 +144,7 @@ fn case_19_a_hidden_branch(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first"]);
 }
 
-fn case_18_a_lock_is_held(stage: &Stage, case: &str) {
+fn a_lock_is_held(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");
@@ -160,7 +160,7 @@ fn case_18_a_lock_is_held(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first"]);
 }
 
-fn case_18_names_that_git_cannot_keep_together(stage: &Stage, case: &str) {
+fn names_that_git_cannot_keep_together(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     let before = place.tip("main");
     let branch = ["branch", "topic/old", "main"];
@@ -179,7 +179,7 @@ fn case_18_names_that_git_cannot_keep_together(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first"]);
 }
 
-fn case_25_a_hook_that_takes_35_seconds(stage: &Stage, case: &str) {
+fn a_hook_that_takes_35_seconds(stage: &Stage, case: &str) {
     let place = Tenant::seeded(stage, case);
     place.start(&place.mirror());
     let before = place.tip("main");

@@ -24,7 +24,7 @@ const ARRIVED: &str = "#!/bin/sh\ntouch \"$GIT_DIR/arrived\"\n";
 const FLAGS: [&str; 2] = ["--git-call-timeout=5s", "--git-cycle-timeout=5s"];
 
 #[test]
-fn case_35_an_end_in_any_phase_of_a_push_leaves_each_edit_to_be_made_once() {
+fn an_end_in_any_phase_of_a_push_leaves_each_edit_to_be_made_once() {
     let mut stage = stage(&FLAGS);
     let wire = Wire::whole(stage.git.address()).unwrap();
     let is_down = Arc::new(AtomicBool::new(false));

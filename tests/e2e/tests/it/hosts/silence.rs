@@ -13,18 +13,18 @@ use crate::plan::Plan;
 use crate::ssh;
 
 #[test]
-fn case_25_a_host_that_falls_silent_in_any_phase_holds_a_branch_no_longer_than_its_limits() {
+fn a_host_that_falls_silent_in_any_phase_holds_a_branch_no_longer_than_its_limits() {
     let mut stage = stage(&["--git-call-timeout=2s"]);
     together(
         &stage,
         cases![
-            case_25_nothing_is_answered,
-            case_25_a_reader_is_not_let_in,
-            case_25_a_reader_gets_no_answer,
-            case_25_a_reader_gets_half_of_an_answer,
-            case_25_a_writer_is_not_let_in,
-            case_25_a_writer_gets_no_report,
-            case_25_nothing_is_answered_over_ssh,
+            nothing_is_answered,
+            a_reader_is_not_let_in,
+            a_reader_gets_no_answer,
+            a_reader_gets_half_of_an_answer,
+            a_writer_is_not_let_in,
+            a_writer_gets_no_report,
+            nothing_is_answered_over_ssh,
         ],
     );
     stage.stop_operator().unwrap();
@@ -66,23 +66,23 @@ fn silent_once(stage: &Stage, case: &str, words: &'static str) {
     assert_eq!(oracle.commits().unwrap().len(), 3);
 }
 
-fn case_25_a_reader_is_not_let_in(stage: &Stage, case: &str) {
+fn a_reader_is_not_let_in(stage: &Stage, case: &str) {
     silent_once(stage, case, "service=git-upload-pack");
 }
 
-fn case_25_a_reader_gets_no_answer(stage: &Stage, case: &str) {
+fn a_reader_gets_no_answer(stage: &Stage, case: &str) {
     silent_once(stage, case, "/git-upload-pack ");
 }
 
-fn case_25_a_writer_is_not_let_in(stage: &Stage, case: &str) {
+fn a_writer_is_not_let_in(stage: &Stage, case: &str) {
     silent_once(stage, case, "service=git-receive-pack");
 }
 
-fn case_25_a_writer_gets_no_report(stage: &Stage, case: &str) {
+fn a_writer_gets_no_report(stage: &Stage, case: &str) {
     silent_once(stage, case, "/git-receive-pack ");
 }
 
-fn case_25_a_reader_gets_half_of_an_answer(stage: &Stage, case: &str) {
+fn a_reader_gets_half_of_an_answer(stage: &Stage, case: &str) {
     let wire = Wire::whole(stage.git.address()).unwrap();
     let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
@@ -106,7 +106,7 @@ fn case_25_a_reader_gets_half_of_an_answer(stage: &Stage, case: &str) {
     place.oracle("main", &[&theirs]);
 }
 
-fn case_25_nothing_is_answered(stage: &Stage, case: &str) {
+fn nothing_is_answered(stage: &Stage, case: &str) {
     let wire = Wire::whole(stage.git.address()).unwrap();
     let place = Tenant::seeded(stage, case);
     let mut mirror = place.mirror();
@@ -121,7 +121,7 @@ fn case_25_nothing_is_answered(stage: &Stage, case: &str) {
     place.check_edits(&oracle, "settings", &["first"]);
 }
 
-fn case_25_nothing_is_answered_over_ssh(stage: &Stage, case: &str) {
+fn nothing_is_answered_over_ssh(stage: &Stage, case: &str) {
     let host = SshServer::serving(&stage.git).unwrap();
     let wire = Wire::whole(SocketAddr::from((Ipv4Addr::LOCALHOST, host.port()))).unwrap();
     let place = Tenant::seeded(stage, case);

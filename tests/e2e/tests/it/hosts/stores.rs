@@ -9,23 +9,20 @@ use testkit::wait;
 use super::{Tenant, cases, stage, together};
 
 #[test]
-fn case_31_a_store_that_is_lost_or_damaged_is_fetched_again_and_no_write_is_dropped() {
+fn a_store_that_is_lost_or_damaged_is_fetched_again_and_no_write_is_dropped() {
     let mut stage = stage(&[]);
-    together(
-        &stage,
-        cases![case_31_a_store_is_lost, case_31_a_store_is_damaged],
-    );
+    together(&stage, cases![a_store_is_lost, a_store_is_damaged]);
     the_whole_data_folder_is_lost(&stage);
     stage.stop_operator().unwrap();
 }
 
 const REFUSES: &str = "#!/bin/sh\necho 'not now' >&2\nexit 1\n";
 
-fn case_31_a_store_is_lost(stage: &Stage, case: &str) {
+fn a_store_is_lost(stage: &Stage, case: &str) {
     waits_meanwhile(stage, case, |store| fs::remove_dir_all(store).unwrap());
 }
 
-fn case_31_a_store_is_damaged(stage: &Stage, case: &str) {
+fn a_store_is_damaged(stage: &Stage, case: &str) {
     waits_meanwhile(stage, case, |store| {
         for file in files_below(store) {
             fs::write(file, "not of Git").unwrap();

@@ -20,7 +20,7 @@ pub(crate) fn keeps(before: &str, after: &str, held: &Value, wanted: &Value) -> 
     swapped(before, after)
 }
 
-/// ST-2: a reader of YAML 1.2 finds the same texts.
+/// A reader of YAML 1.2 finds the same texts.
 fn text_is_text(after: &str, wanted: &Value) -> Result<(), String> {
     let Ok(read) = serde_yaml::from_str::<serde_yaml::Value>(after) else {
         return Ok(());
@@ -62,7 +62,7 @@ fn find_other_text(read: &Value, wanted: &Value, at: &mut String) -> Result<(), 
     Ok(())
 }
 
-/// ST-3: the text of a block that changes stays a block.
+/// The text of a block that changes stays a block.
 fn blocks(before: &str, after: &str, held: &Value, wanted: &Value) -> Result<(), String> {
     let texts = held.get("data").and_then(Value::as_object);
     for (key, old) in texts.into_iter().flatten() {
@@ -76,7 +76,7 @@ fn blocks(before: &str, after: &str, held: &Value, wanted: &Value) -> Result<(),
     Ok(())
 }
 
-/// ST-4: dashes stand as far behind their key as they did somewhere before.
+/// Dashes stand as far behind their key as they did somewhere before.
 fn lists(before: &str, after: &str) -> Result<(), String> {
     let known = offsets(before);
     let new: Vec<usize> = offsets(after).difference(&known).copied().collect();
@@ -101,7 +101,7 @@ fn offsets(text: &str) -> BTreeSet<usize> {
     offsets
 }
 
-/// ST-6: the keys that stay keep their order.
+/// The keys that stay keep their order.
 fn order(before: &str, after: &str) -> Result<(), String> {
     let keys = |text: &str| -> Vec<String> {
         let is_key = |line: &&str| !line.starts_with([' ', '#', '-', '.', '%', '{', '}', ']']);
@@ -118,7 +118,7 @@ fn order(before: &str, after: &str) -> Result<(), String> {
         .ok_or_else(|| format!("{old:?} stand in another order"))
 }
 
-/// ST-2 and ST-9: where one line takes the place of another, quotes and brackets stay.
+/// Where one line takes the place of another, quotes and brackets stay.
 fn swapped(before: &str, after: &str) -> Result<(), String> {
     let gone: Vec<&str> = lines_of_one_only(before, after);
     let come: Vec<&str> = lines_of_one_only(after, before);

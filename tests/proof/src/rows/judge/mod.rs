@@ -246,7 +246,7 @@ fn file(
     }
 }
 
-/// SE-3: with the private key at hand, what stays the same keeps its ciphertext, and the data key its wrapping.
+/// With the private key at hand, what stays the same keeps its ciphertext, and the data key its wrapping.
 fn ciphertext(before: &str, after: &str, wanted: &Value) -> Result<(), String> {
     let read = |text: &str| serde_yaml::from_str::<Value>(text).map_err(|error| error.to_string());
     let held = keyring::open(before).ok_or("it did not open before")?;

@@ -27,7 +27,7 @@ pub(super) fn all(
     }
 }
 
-/// PI-6: the order of the intents changes nothing.
+/// The order of the intents changes nothing.
 fn shuffled(intents: &[Intent]) -> Vec<Intent> {
     let mut intents = intents.to_vec();
     if is_unordered(&intents) {
@@ -85,7 +85,7 @@ fn same_files(one: &FilesInMemory, other: &FilesInMemory) -> Result<(), String> 
     Ok(())
 }
 
-/// E6 and PI-6: what a preview shows, in another order and on a folder that is known, is what is done.
+/// What a preview shows, in another order and on a folder that is known, is what is done.
 fn preview(
     case: &Case,
     outcome: &Outcome,
@@ -115,14 +115,14 @@ fn preview(
     Ok(())
 }
 
-/// RP-1: what was decided is done again from the decision alone, on a folder that was never read.
+/// What was decided is done again from the decision alone, on a folder that was never read.
 fn replay(case: &Case, outcome: &Outcome, after: &FilesInMemory) -> Result<(), String> {
     let intents = [Intent::Replay(outcome.decided.clone())];
     let replayed = plan(case, &case.before, &intents, Mode::Apply, &mut None)?;
     same_files(&committed(&case.before, &replayed)?, after).map_err(|what| format!("rp-1: {what}"))
 }
 
-/// ST-10: on what came out there is nothing left to do.
+/// On what came out there is nothing left to do.
 fn settled(case: &Case, after: &FilesInMemory, known: &mut Option<Folder>) -> Result<(), String> {
     let again = plan(case, after, &case.intents, Mode::Apply, known)?;
     if again.is_empty() {
