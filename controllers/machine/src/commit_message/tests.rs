@@ -168,7 +168,7 @@ fn the_built_in_wording_is_what_its_templates_print() {
 }
 
 #[test]
-fn the_example_of_the_guide_prints_what_the_guide_shows() {
+fn the_documented_example_prints_the_documented_text() {
     let template = "{{.GitTarget}}: {{.Count}} change{{if ne .Count 1}}s{{end}}{{with .Author}} by {{.}}{{end}}\n\
         {{range .Resources}}\n\
         {{.Operation}} {{.Kind}} {{.Namespace}}/{{.Name}}{{with .Label \"team\"}} of team {{.}}{{end}}{{end}}\n";
@@ -183,7 +183,7 @@ fn the_example_of_the_guide_prints_what_the_guide_shows() {
 }
 
 #[test]
-fn every_field_and_method_says_what_the_guide_says() {
+fn every_field_and_method_prints_as_documented() {
     let entries = window();
     for (template, expected) in [
         ("by {{.Author}}", "by alice"),

@@ -660,7 +660,7 @@ fn a_failure_is_waited_out_on_a_growing_schedule_and_loses_nothing() {
 }
 
 #[test]
-fn case_31_a_store_that_fails_is_fetched_again_at_once_and_waits_when_that_fails_too() {
+fn a_store_that_fails_is_fetched_again_at_once_and_waits_when_that_fails_too() {
     let mut world = World::settled();
     world.send(delivery("a", "x", 1, "alice"));
     world.pass(6_000);

@@ -120,7 +120,7 @@ impl Read for Trickle<'_> {
 
 proptest! {
     #[test]
-    fn case_30_any_bytes_are_an_answer_or_an_error_within_bounds(
+    fn any_bytes_are_an_answer_or_an_error_within_bounds(
         from in 0..5_usize,
         spoils in prop::collection::vec(spoil(), 0..6),
         step in 1..30_usize,
@@ -150,7 +150,7 @@ proptest! {
     }
 
     #[test]
-    fn case_30_no_bytes_at_all_make_sense_by_chance(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn no_bytes_at_all_make_sense_by_chance(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let (report, _) = read_report(bytes.as_slice(), true);
         prop_assert!(!matches!(report.verdict(MAIN), Verdict::Accepted));
         prop_assert!(read_greeting(bytes.as_slice(), SERVICE, MOST_REFS).is_err());
@@ -158,7 +158,7 @@ proptest! {
 }
 
 #[test]
-fn case_3_a_report_that_is_cut_anywhere_says_nothing() {
+fn a_report_that_is_cut_anywhere_says_nothing() {
     for side_band in [false, true] {
         let whole = report(side_band);
         for end in 0..whole.len() {

@@ -10,7 +10,7 @@ fn faults(template: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_variable_of_the_guide_renders_as_documented() {
+fn every_variable_renders_as_documented() {
     for (variable, namespaced, core, cluster) in [
         ("{name}", "api", "app", "admin"),
         ("{namespace}", "team-a", "team-a", "_cluster"),
