@@ -320,7 +320,10 @@ mod tests {
                 "a}b",
                 "branch pattern a}b has a closing brace without a variable",
             ),
-            ("a?", "branch pattern a? contains '?'; the only wildcard is *"),
+            (
+                "a?",
+                "branch pattern a? contains '?'; the only wildcard is *",
+            ),
             ("", "branch pattern is empty; write \"*\" for every branch"),
         ] {
             assert_eq!(

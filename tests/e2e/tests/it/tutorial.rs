@@ -90,7 +90,12 @@ fn the_tutorial_leads_to_an_attributed_commit() {
     // The page upgrades a release, so Helm takes over what the stage has installed.
     let (admin, release) = (stage.control_plane.admin(), Release::default());
     let values = chart::outside_the_cluster(stage.api_port);
-    let adopt = ["--take-ownership", "--skip-crds"];
+    // Without a kubelet, the Job that upgrades the CRDs would never end.
+    let adopt = [
+        "--take-ownership",
+        "--skip-crds",
+        "--set=crds.upgrade=false",
+    ];
     let helm = Helm::new().unwrap();
     helm.install(admin, &chart::folder(), &release, &values, &adopt)
         .unwrap();
