@@ -80,7 +80,7 @@ pub struct Input {
     pub after: String,
     /// Whether the scalar is a string, as opposed to a number or boolean.
     pub is_text: bool,
-    /// Whether it stands in another field.
+    /// Whether it appears in another field.
     pub is_copy: bool,
 }
 

@@ -334,7 +334,7 @@ impl Referrer {
         })
     }
 
-    /// Whether objects in a namespace are looked at.
+    /// Whether objects in a namespace are searched.
     fn reaches(&self, home: &Home) -> bool {
         self.is_beside(home) || self.named.iter().any(|named| named == home.as_str())
     }

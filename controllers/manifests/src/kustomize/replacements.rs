@@ -72,7 +72,7 @@ pub(crate) fn replace(
     Ok(())
 }
 
-/// Whether what is copied from a path of an object may be secret, or stands in an encrypted file.
+/// Whether what is copied from a path of an object may be secret, or is in an encrypted file.
 pub(crate) fn is_secret(source: &Object, path: &[String]) -> bool {
     let is_metadata = path.first().is_some_and(|key| key == "metadata");
     source.node.get("sops").is_some() || (source.kind() == "Secret" && !is_metadata)

@@ -160,7 +160,7 @@ impl Survey<'_, '_> {
         Ok(())
     }
 
-    /// Reads the patch of an entry that stands in the file `host`.
+    /// Reads the patch of an entry in the file `host`.
     pub(super) fn follow_patch(
         &mut self,
         reader: &mut Reader,

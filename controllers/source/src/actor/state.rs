@@ -61,7 +61,7 @@ pub(super) struct State {
     pub(super) api: ApiHealth,
     pub(super) targets: BTreeMap<TargetKey, Target>,
     streams: BTreeMap<TargetKey, BTreeMap<Collection, Stream>>,
-    /// The targets whose watches and view may be out of date. Only these are looked at after an event.
+    /// The targets whose watches and view may be out of date. Only these are updated after an event.
     pub(super) changed: BTreeSet<TargetKey>,
 }
 

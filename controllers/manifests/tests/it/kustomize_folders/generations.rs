@@ -33,7 +33,7 @@ fn user(name: &str) -> String {
     reading(&web(1, "nginx:1.0"), name)
 }
 
-/// Plans as the operator does, with a look at the cluster.
+/// Plans as the operator does, with a lookup in the cluster.
 fn apply_in(bed: &mut Bed, cluster: &[&str], intent: Intent) -> Outcome {
     let intents = [intent];
     let mut folder = manifests::Folder::new(bed.policy.folder.clone());

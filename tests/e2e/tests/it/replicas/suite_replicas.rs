@@ -30,7 +30,7 @@ enum Failure {
     Pause,
 }
 
-/// Numbers the edits, and keeps editing until it is told to stop.
+/// Numbers the edits, and keeps editing until it is stopped.
 #[derive(Default)]
 struct Editors {
     next: AtomicUsize,
