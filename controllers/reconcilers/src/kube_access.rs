@@ -6,11 +6,11 @@
 use std::path::Path;
 
 use kube::Client;
-use kube::client::ClientBuilder;
 use kube::config::{
     AuthInfo, Cluster, Config, InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError,
 };
 
+use crate::kube_transport;
 use crate::rate_limit::RateLimit;
 
 /// The error message for a kubeconfig with a proxy.
@@ -64,7 +64,10 @@ pub async fn own_client(file: Option<&Path>) -> Result<Client, OwnClusterError> 
         })?,
     };
     config.apply_debug_overrides();
-    Client::try_from(config).map_err(|error| OwnClusterError::Client(Box::new(error)))
+    match kube_transport::builder(&config) {
+        Ok(builder) => Ok(builder.build()),
+        Err(error) => Err(OwnClusterError::Client(Box::new(error))),
+    }
 }
 
 /// Creates the client for a validated kubeconfig. The library's errors are discarded, because they may quote
@@ -76,7 +79,7 @@ pub(crate) async fn client(
     let config = config(kubeconfig)
         .await
         .map_err(|error| of_config(&error))?;
-    let builder = ClientBuilder::try_from(config).map_err(|error| of_client(&error))?;
+    let builder = kube_transport::builder(&config).map_err(|error| of_client(&error))?;
     Ok(builder.with_layer(&limit).build())
 }
 

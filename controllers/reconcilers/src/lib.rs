@@ -24,6 +24,7 @@ mod failure;
 mod fingerprint_key;
 mod known_hosts;
 mod kube_access;
+mod kube_transport;
 mod metrics;
 mod proof;
 mod rate_limit;
