@@ -1,23 +1,19 @@
 //! LIST and watch requests for one collection, with their responses as events.
 
-use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use kube::Client;
 use kube::api::{ListParams, WatchParams};
 use kube::core::Request;
-use kube::core::WatchEvent as RawEvent;
 use model::{Collection, Scope, ServedType};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::pace;
 use super::session::{Opening, WatchEvent};
+use super::{decode, pace};
 use crate::api_error::ApiError;
 use crate::settings::Settings;
 
-/// The annotation with which a server marks the bookmark behind the last initial event.
-const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 /// How many objects one page of a list holds.
 const PAGE_SIZE: u32 = 500;
 
@@ -85,8 +81,7 @@ impl KubeCollection {
         };
         let request = Request::new(&self.path).watch(&parameters, &from);
         let request = request.map_err(kube::Error::BuildRequest)?;
-        let events = self.client.request_events(request).await?;
-        Ok(events.map(read).boxed())
+        Ok(decode::events(self.client.request_stream(request).await?))
     }
 
     async fn page(&self, after: Option<String>) -> Result<Page, ApiError> {
@@ -135,22 +130,6 @@ impl CollectionApi for KubeCollection {
 
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>> {
         Box::pin(self.page(after))
-    }
-}
-
-fn read(event: kube::Result<RawEvent<Map<String, Value>>>) -> Result<WatchEvent, ApiError> {
-    match event? {
-        RawEvent::Added(object) => Ok(WatchEvent::Added(object)),
-        RawEvent::Modified(object) => Ok(WatchEvent::Modified(object)),
-        RawEvent::Deleted(object) => Ok(WatchEvent::Deleted(object)),
-        RawEvent::Bookmark(bookmark) => {
-            let annotation = bookmark.metadata.annotations.get(INITIAL_EVENTS_END);
-            Ok(WatchEvent::Bookmark {
-                ends_initial_events: annotation.is_some_and(|value| value == "true"),
-                resource_version: bookmark.metadata.resource_version,
-            })
-        }
-        RawEvent::Error(status) => Err(ApiError::from_status(&status)),
     }
 }
 

@@ -116,7 +116,9 @@ struct Position {
 
 impl<A: CollectionApi> CollectionWatch<A> {
     /// Watches until cancelled or until its branch is gone.
-    pub(crate) async fn run(self) -> WatchEnd {
+    ///
+    /// An idle watch costs the size of this future, so steps that hold an event or a change are boxed.
+    pub(crate) async fn run(&self) -> WatchEnd {
         let mut handing = Delivering {
             session: Session::new(Arc::clone(&self.served))
                 .wildcard_only(self.wildcard_only)
@@ -136,7 +138,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             let opening = handing.session.opening();
             let Err(mut ended) = self.attend(&mut handing, &mut course).await;
             // Where the next stream begins depends on what is accepted.
-            if let Err(end) = self.all_accepted(&mut handing).await {
+            if let Err(end) = Box::pin(self.all_accepted(&mut handing)).await {
                 ended = end;
             }
             let session = &mut handing.session;
@@ -275,7 +277,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
             (Opening::Replay, Observation::List) => {
                 self.metrics.recovered(Recovery::ListFallback);
-                self.observe_by_list(handing, started).await?;
+                Box::pin(self.observe_by_list(handing, started)).await?;
             }
         }
         let opening = match (handing.session.opening(), course.observation) {
@@ -297,7 +299,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         loop {
             let event = self.next(&mut stream, handing).await?;
             let began = Instant::now();
-            self.handle(handing, event, started).await?;
+            Box::pin(self.handle(handing, event, started)).await?;
             self.metrics.handled(began.elapsed());
         }
     }
@@ -346,7 +348,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 Some(handed) = handing.on_their_way.next() => {
                     self.conclude(&mut handing.session, handed)?;
                 }
-                Some(delivery) = handing.held.next() => self.send(handing, delivery).await?,
+                Some(delivery) = handing.held.next() => Box::pin(self.send(handing, delivery)).await?,
                 event = tokio::time::timeout(silence, stream.next()) => return match event {
                     Ok(Some(event)) => Ok(event?),
                     Ok(None) => Err(Ended::Closed),

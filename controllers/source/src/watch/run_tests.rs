@@ -245,7 +245,7 @@ impl Bench {
             cancel: cancel.clone(),
         };
         let mut running = JoinSet::new();
-        running.spawn(watch.run());
+        running.spawn(async move { watch.run().await });
         Self {
             api,
             branch,
