@@ -46,8 +46,9 @@ pub use tree_edit::TreeEdit;
 const BASE_REF: &str = "refs/reverser/base";
 /// How many packs can be open at once. Each incremental fetch adds one.
 const PACK_SLOTS: u16 = 1024;
-/// The memory limit for accepted objects that are not written yet. Batching keeps the number of packs low.
-const MOST_WAITING: usize = 1 << 20;
+/// The memory limit for accepted objects that are not written yet. Batching keeps the number of packs low, but
+/// every branch may hold this much at rest.
+const MOST_WAITING: usize = 256 << 10;
 /// The limit on their total encoded size. Versions of a large tree share memory, but each is assembled and hashed
 /// when written, and they form one delta chain.
 const LARGEST_WAITING: usize = 32 << 20;
