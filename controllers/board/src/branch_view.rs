@@ -1,6 +1,7 @@
 //! The published state of a branch writer and of each target on its branch.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use model::{
     Author, BranchName, Collection, CommitId, GitBranchKey, Layout, Millis, Refusal, RepositoryId,
@@ -208,7 +209,7 @@ pub struct TargetView {
     /// Current refusals of individual objects.
     pub refused: Vec<Refusal>,
     /// Progress of each collection's first snapshot.
-    pub collections: BTreeMap<Collection, CollectionProgress>,
+    pub collections: Arc<BTreeMap<Collection, CollectionProgress>>,
     /// Documents retained by the prune mode; `None` until a snapshot has been planned.
     pub retention: Option<Retention>,
     /// The last published commit that changed the folder.

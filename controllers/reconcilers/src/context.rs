@@ -114,8 +114,11 @@ impl Stores {
 
     /// Returns the GitTargets that write a GitBranch.
     pub(crate) fn targets_on(&self, branch: &NamespacedName) -> Vec<Arc<GitTarget>> {
-        self.git_targets
-            .state_filter(|target| git_branch_of(target).as_ref() == Some(branch))
+        // This runs after every push, so most targets are ruled out without building their reference.
+        self.git_targets.state_filter(|target| {
+            target.spec.git_branch_ref.name == branch.name.as_str()
+                && git_branch_of(target).as_ref() == Some(branch)
+        })
     }
 
     /// Returns the GitTargets that mirror through a KubeProvider.
@@ -146,15 +149,20 @@ impl Stores {
 
     /// Returns the WatchRules and ClusterWatchRules that feed a GitTarget, in a stable order.
     pub(crate) fn rules_of(&self, target: &NamespacedName) -> Vec<Rule> {
-        self.rules_where(|named| named == target)
+        self.rules_matching(|rule| {
+            rule.target_ref() == (target.namespace.as_str(), target.name.as_str())
+        })
     }
 
     /// Returns the rules of both kinds whose GitTarget reference matches, in a stable order.
     pub(crate) fn rules_where(&self, matches: impl Fn(&NamespacedName) -> bool) -> Vec<Rule> {
+        self.rules_matching(|rule| rule.target().is_some_and(|target| matches(&target)))
+    }
+
+    fn rules_matching(&self, matches: impl Fn(&Rule) -> bool) -> Vec<Rule> {
         let namespaced = self.watch_rules.state().into_iter().map(Rule::from);
         let cluster = self.cluster_watch_rules.state().into_iter().map(Rule::from);
-        let feeds = |rule: &Rule| rule.target().is_some_and(|target| matches(&target));
-        let mut rules: Vec<Rule> = namespaced.chain(cluster).filter(feeds).collect();
+        let mut rules: Vec<Rule> = namespaced.chain(cluster).filter(matches).collect();
         rules.sort_by_cached_key(Rule::key);
         rules
     }

@@ -21,8 +21,8 @@ pub struct TargetState {
     pub stale_recipients: Option<board::StaleRecipients>,
     /// Current refusals of individual objects.
     pub refused: BTreeMap<ResourceId, (Refusal, Option<Collection>)>,
-    /// Progress of each collection's first snapshot.
-    pub collections: BTreeMap<Collection, CollectionProgress>,
+    /// Progress of each collection's first snapshot. Shared with the view, which is rebuilt after every event.
+    pub collections: Arc<BTreeMap<Collection, CollectionProgress>>,
     /// Objects that are gone and whose documents the prune mode kept, by collection.
     pub retained: BTreeMap<Collection, BTreeSet<ResourceId>>,
     /// When the count of kept documents last changed.
@@ -147,7 +147,7 @@ impl Targets {
         let Some(state) = self.states.get_mut(key) else {
             return;
         };
-        state.collections.remove(collection);
+        Arc::make_mut(&mut state.collections).remove(collection);
         state.retained.remove(collection);
         state.lost.remove(collection);
         state.refused.retain(|id, _| !collection.holds(id));
@@ -157,8 +157,7 @@ impl Targets {
     pub(super) fn note_queued(&mut self, key: &TargetKey, collection: &Collection) {
         if let Some(state) = self.states.get_mut(key) {
             state.lost.remove(collection);
-            state
-                .collections
+            Arc::make_mut(&mut state.collections)
                 .entry(collection.clone())
                 .or_insert(CollectionProgress::Queued);
         }
@@ -194,7 +193,7 @@ impl TargetState {
             layout: None,
             stale_recipients: None,
             refused: BTreeMap::new(),
-            collections: BTreeMap::new(),
+            collections: Arc::default(),
             retained: BTreeMap::new(),
             retention_changed_at: 0,
             last_commit: None,
@@ -248,8 +247,7 @@ impl TargetState {
 
     /// Advances a collection's progress. A later snapshot never resets a published first snapshot.
     pub(super) fn advance(&mut self, collection: &Collection, to: CollectionProgress) {
-        let progress = self
-            .collections
+        let progress = Arc::make_mut(&mut self.collections)
             .entry(collection.clone())
             .or_insert(CollectionProgress::Queued);
         if *progress != CollectionProgress::Published {

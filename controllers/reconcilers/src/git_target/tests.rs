@@ -131,7 +131,7 @@ fn branch_view(target: TargetView, publication: Publication) -> Arc<BranchView> 
 fn mirrored(progress: CollectionProgress) -> TargetView {
     TargetView {
         folder: FolderState::Accepted,
-        collections: BTreeMap::from([(collection(), progress)]),
+        collections: Arc::new(BTreeMap::from([(collection(), progress)])),
         last_commit: Some(CommitId::new("0123456789abcdef0123456789abcdef01234567").unwrap()),
         ..TargetView::default()
     }
