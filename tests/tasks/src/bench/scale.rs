@@ -2,6 +2,9 @@
 //!
 //! Each target mirrors one namespace and watches every type. Everything exists before the operator starts, so the time
 //! to Ready includes the first mirror. No figure is asserted; that every object and every edit reached Git is.
+//!
+//! Every size gets the edits of the smallest one, which shows whether an edit costs more in a larger cluster. A larger
+//! size then gets as many edits all over its objects. Those make more commits, because fewer of them share a window.
 
 use std::path::Path;
 use std::thread;
@@ -43,14 +46,17 @@ struct Size {
 struct Costs {
     objects: usize,
     start: Duration,
-    edit: Duration,
+    same_edit: Duration,
+    spread_edit: Duration,
     resting_mib: f64,
 }
 
 pub(super) fn run(sizes: &[usize], edits: Edits, program: Option<&Path>) -> Result<()> {
     let program = program_or_build(program, "gitops-reverser")?;
     let mut all = Vec::new();
-    for &objects in if sizes.is_empty() { &SIZES } else { sizes } {
+    let sizes = if sizes.is_empty() { &SIZES } else { sizes };
+    let smallest = sizes.iter().copied().min().unwrap_or_default();
+    for &objects in sizes {
         ensure!(objects > 0, "--documents must be at least 1");
         let targets = objects.div_ceil(OBJECTS_PER_TARGET);
         let branches = targets.min(BRANCHES);
@@ -60,7 +66,7 @@ pub(super) fn run(sizes: &[usize], edits: Edits, program: Option<&Path>) -> Resu
             targets,
             branches,
         };
-        all.push(measure(&program, size, edits)?);
+        all.push(measure(&program, size, smallest, edits)?);
     }
     if let [small, .., large] = all.as_slice() {
         let growth = large.objects as f64 / small.objects as f64;
@@ -71,8 +77,10 @@ pub(super) fn run(sizes: &[usize], edits: Edits, program: Option<&Path>) -> Resu
             large.start.div_duration_f64(small.start),
             &goal,
         );
-        let edit = large.edit.div_duration_f64(small.edit);
-        line("CPU per edit", edit, "times (goal: 1)");
+        let same = large.same_edit.div_duration_f64(small.same_edit);
+        line("CPU per edit, the same edits", same, "times (goal: 1)");
+        let spread = large.spread_edit.div_duration_f64(small.spread_edit);
+        line("CPU per edit, all over the cluster", spread, "times");
         line("resting memory", large.resting_mib, "MiB (goal: under 250)");
     }
     Ok(())
@@ -82,7 +90,7 @@ fn line(what: &str, measured: f64, unit: &str) {
     println!("  {what:<40} {measured:>10.2} {unit}");
 }
 
-fn measure(program: &Path, size: Size, edits: Edits) -> Result<Costs> {
+fn measure(program: &Path, size: Size, smallest: usize, edits: Edits) -> Result<Costs> {
     let (mut stage, api) = prepare(program, size)?;
     let started = Instant::now();
     stage.start_operator()?;
@@ -93,26 +101,14 @@ fn measure(program: &Path, size: Size, edits: Edits) -> Result<Costs> {
     wait_for(&mut stage, "documents", size.objects, |stage| {
         Ok(lines_in_git(stage, size, "kind: Thing"))
     })?;
-    let requests_to_ready = requests(&stage)?;
-    line("API requests to Ready", requests_to_ready as f64, "");
+    line("API requests to Ready", requests(&stage)? as f64, "");
 
-    let first_commits = commits(&stage)?;
-    let before = stage.operator()?.usage()?.processor;
-    let count = edit(&api, size, edits)?;
-    let edited = Instant::now();
-    wait_for(&mut stage, "edits", count, |stage| {
-        Ok(lines_in_git(stage, size, "edit-"))
-    })?;
-    let delay = edited.elapsed().as_secs_f64();
-    line("last edit to last push, at most", delay, "s");
-    let editing = stage.operator()?.usage()?.processor.saturating_sub(before);
-    let edit = editing.div_f64(count as f64);
-    line("CPU per edit", milliseconds(edit), "ms");
-    // Edits share a commit only within one target, so they cost more where they are spread over more targets.
-    let per_commit = count as f64 / (commits(&stage)? - first_commits) as f64;
-    line("edits per commit", per_commit, "");
-    let per_edit = (requests(&stage)? - requests_to_ready) as f64 / count as f64;
-    line("API requests per edit", per_edit, "");
+    let same_edit = measure_edits(&mut stage, &api, size, smallest, edits)?;
+    let spread_edit = if size.objects > smallest {
+        measure_edits(&mut stage, &api, size, size.objects, edits)?
+    } else {
+        same_edit
+    };
 
     let resting = spent(&stage, || {
         thread::sleep(REST);
@@ -130,9 +126,38 @@ fn measure(program: &Path, size: Size, edits: Edits) -> Result<Costs> {
     Ok(Costs {
         objects: size.objects,
         start,
-        edit,
+        same_edit,
+        spread_edit,
         resting_mib,
     })
+}
+
+/// Edits the first `objects` of the cluster, waits for the pushes, and returns the CPU time for each edit.
+fn measure_edits(
+    stage: &mut Stage,
+    api: &Api,
+    size: Size,
+    objects: usize,
+    edits: Edits,
+) -> Result<Duration> {
+    let earlier = lines_in_git(stage, size, "edit-");
+    let (commits_before, requests_before) = (commits(stage)?, requests(stage)?);
+    let before = stage.operator()?.usage()?.processor;
+    let count = edit(api, objects, earlier, edits)?;
+    let edited = Instant::now();
+    wait_for(stage, "edits", earlier + count, |stage| {
+        Ok(lines_in_git(stage, size, "edit-"))
+    })?;
+    let delay = edited.elapsed().as_secs_f64();
+    line("  last edit to last push, at most", delay, "s");
+    let editing = stage.operator()?.usage()?.processor.saturating_sub(before);
+    let cost = editing.div_f64(count as f64);
+    line("  CPU per edit", milliseconds(cost), "ms");
+    let per_commit = count as f64 / (commits(stage)? - commits_before) as f64;
+    line("  edits per commit", per_commit, "");
+    let per_edit = (requests(stage)? - requests_before) as f64 / count as f64;
+    line("  API requests per edit", per_edit, "");
+    Ok(cost)
 }
 
 /// Creates the types, the objects and the configuration. The audit log records the operator's requests only.
@@ -237,20 +262,25 @@ fn object(index: usize) -> Value {
     })
 }
 
-/// Edits objects all over the cluster at a steady rate, and returns how many edits that were. Each adds a line.
-fn edit(api: &Api, size: Size, edits: Edits) -> Result<usize> {
+/// Edits the first `objects` at a steady rate, and returns how many edits that were. Each adds a line of its own.
+fn edit(api: &Api, objects: usize, earlier: usize, edits: Edits) -> Result<usize> {
     let count = edits.per_second as usize * edits.seconds as usize;
     let started = Instant::now();
     api.at_once(count, |number| {
         let due = Duration::from_secs_f64(number as f64 / f64::from(edits.per_second));
         thread::sleep(due.saturating_sub(started.elapsed()));
-        let index = number * 7_919 % size.objects;
+        let index = number * 7_919 % objects;
         let (namespace, type_) = place(index);
         let path = format!("/apis/{GROUP}/v1/namespaces/{namespace}/thing{type_}s/object-{index}");
-        api.merge(&path, &json!({"spec": {format!("edit-{number}"): "done"}}))
+        let key = format!("edit-{}", earlier + number);
+        api.merge(&path, &json!({"spec": {key: "done"}}))
     })?;
     let rate = count as f64 / started.elapsed().as_secs_f64();
-    line(&format!("{count} edits, made at"), rate, "a second");
+    line(
+        &format!("{count} edits among {objects} objects"),
+        rate,
+        "a second",
+    );
     Ok(count)
 }
 
