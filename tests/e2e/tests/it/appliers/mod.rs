@@ -12,6 +12,7 @@ mod measured;
 mod overwrites;
 mod report;
 mod restarts;
+mod secrets;
 mod suite;
 mod suite_argocd;
 mod suite_flux;

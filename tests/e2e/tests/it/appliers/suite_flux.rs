@@ -13,7 +13,7 @@ use super::folder::{Folder, Options};
 use super::lifecycle::held_by;
 use super::suite::Suite;
 use super::tree::PATH;
-use super::{Applier, Kinds};
+use super::{Applier, Kinds, secrets};
 
 const NAMESPACE: &str = Flux::NAMESPACE;
 const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
@@ -41,6 +41,9 @@ static SUITE: LazyLock<Suite> = LazyLock::new(|| {
 });
 
 super::common_tests!(ignore = "suite flux");
+super::tests! { ignore = "suite flux";
+    secrets::edits_of_a_secret_on_both_sides_survive_and_leak_nowhere,
+}
 
 /// Creates the GitRepository. With an interval of an hour, only requests move it.
 fn create_source(folder: &Folder) {
