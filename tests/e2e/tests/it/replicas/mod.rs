@@ -82,6 +82,16 @@ fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_ki
     assert_eq!(history, numbers.map(|number| (number, USERS[number % 2])));
     wait_views();
 
+    // The journal goes with its GitBranch.
+    let journals = || deployment.redis.run(&["KEYS", "*:journal:*"]).unwrap();
+    assert!(journals().contains(":journal:v1:"));
+    let delete = ["delete", "gitbranch", "main", "-n", TEAM];
+    stage.admin.run(&delete).unwrap();
+    wait::until("the journal's removal", wait::GENEROUS, || {
+        journals().trim().is_empty().then_some(())
+    })
+    .unwrap();
+
     // The APIService goes with the last replica, and no sooner.
     deployment.restart(&mut first);
     deployment.begin_deletion(&first);
