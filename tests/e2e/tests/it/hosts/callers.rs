@@ -196,6 +196,7 @@ fn a_redirect_to_another_host(stage: &Stage, case: &str) {
     // It lets everybody in, so that is where the mirror goes, without the credential.
     place.edit("settings", "first");
     theirs.wait("settings", "first");
+    place.wait_nothing_pending();
     let requests = other.requests();
     assert!(requests.iter().all(|one| !one.authorized), "{requests:?}");
 }

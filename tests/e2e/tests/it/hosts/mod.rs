@@ -18,6 +18,7 @@ mod stores;
 use std::thread;
 use std::time::Instant;
 
+use anyhow::ensure;
 use e2e::mirror::Mirror;
 use e2e::oracle::Oracle;
 use e2e::stage::{FOLDER, Setting, Stage};
@@ -167,6 +168,18 @@ impl<'a> Tenant<'a> {
         }
     }
 
+    /// Waits until the operator knows that its pushes have landed. If a case removed its host before that, the operator
+    /// would retry for the whole drain.
+    fn wait_nothing_pending(&self) {
+        let get = ["get", "branchstatus", "main", "-n", &self.name];
+        wait::until_ok("nothing to be pending", wait::GENEROUS, || {
+            let view = self.stage.admin.json(&get)?;
+            ensure!(view["status"]["pendingObjects"] == 0, "{view}");
+            Ok(())
+        })
+        .unwrap();
+    }
+
     /// Waits until the branch says this about itself, and returns its message.
     fn wait_branch(&self, wanted: [&str; 3]) -> String {
         let conditions = self.stage.conditions(&self.name, "gitbranch/main");
@@ -265,6 +278,7 @@ impl<'a> Tenant<'a> {
     /// Waits until all is well, and returns the judge of the branch. What was there before has to be there still, and no
     /// update may have gone back.
     fn oracle(&self, branch: &str, kept: &[&str]) -> Oracle {
+        self.wait_nothing_pending();
         self.wait_ready();
         let oracle = Oracle::of(self.person(), branch).unwrap();
         oracle.check_kept(kept.iter().copied()).unwrap();
