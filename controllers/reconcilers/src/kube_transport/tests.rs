@@ -13,6 +13,7 @@ use kube::{Api, Config, ResourceExt};
 use serde_json::json;
 use testkit::watch_proxy::WatchProxy;
 use testkit::{ControlPlane, Forwarder};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
 
 type Watch = BoxStream<'static, kube::Result<WatchEvent<ConfigMap>>>;
@@ -111,6 +112,32 @@ fn a_server_without_http2_is_watched_too() -> Result<()> {
         for watch in &mut watches {
             assert_eq!(added(watch).await?, "first");
         }
+        Ok(())
+    })
+}
+
+#[test]
+fn a_connection_that_falls_silent_fails_its_watch() -> Result<()> {
+    let control_plane = ControlPlane::start()?;
+    runtime()?.block_on(async {
+        let mut config = config(control_plane.admin()).await?;
+        let server = config.cluster_url.authority().context("no address")?;
+        let mut server = TcpStream::connect(server.as_str()).await?;
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        config.cluster_url = format!("https://{}", listener.local_addr()?).parse()?;
+        let api = config_maps(&config)?;
+        // Both sockets stay open, but bytes are forwarded only until the watch has started.
+        let mut client = None;
+        let forward = async {
+            let client = client.insert(listener.accept().await?.0);
+            tokio::io::copy_bidirectional(client, &mut server).await
+        };
+        let mut watch = tokio::select! {
+            watch = watch(&api) => watch?,
+            ended = forward => bail!("the connection ended: {ended:?}"),
+        };
+        let event = tokio::time::timeout(PATIENCE * 2, watch.next()).await?;
+        assert!(matches!(event, Some(Err(_))), "{event:?}");
         Ok(())
     })
 }
