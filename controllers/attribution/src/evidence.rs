@@ -68,6 +68,9 @@ pub(crate) fn weigh<'a>(query: &Query, facts: &[&'a Fact], window: Micros) -> Ev
     if let Some(fact) = identified.iter().find(|fact| is_certain(query, fact)) {
         return Evidence::Found(fact, tier(fact), Strength::Certain);
     }
+    if query.is_recovered {
+        return Evidence::Absent;
+    }
     let is_near = |fact: &Fact| {
         not_later(query, fact) && query.seen_at.saturating_sub(TOLERANCE) <= fact.finished_at
     };

@@ -16,6 +16,8 @@ pub struct Query {
     /// When the watch read the event, by our clock.
     pub(crate) seen_at: Micros,
     pub(crate) observed: Observed,
+    /// Whether the change was made while no process watched, so that competing facts may be missing.
+    pub(crate) is_recovered: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -82,6 +84,16 @@ impl Query {
             resource_version: text(&metadata["resourceVersion"]),
             seen_at,
             observed,
+            is_recovered: false,
+        }
+    }
+
+    /// Marks a change that was made while no process watched. Only a certain match names its author.
+    #[must_use]
+    pub fn recovered(self) -> Self {
+        Self {
+            is_recovered: true,
+            ..self
         }
     }
 

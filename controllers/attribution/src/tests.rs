@@ -307,3 +307,13 @@ fn an_odd_patch_body_does_not_fail_its_batch() {
         assert!(read_list(body, Routing::Named("r"), 1).is_err());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_recovered_deletion_is_credited_only_on_proof() {
+    let removal = || query(&object("7"), true, false);
+    let by_uid = [event("ann", "delete", 0, deleted())];
+    assert_eq!(author(removal().recovered(), &by_uid, &[]).await, "ann");
+    let by_name = [event("ben", "delete", 0, Value::Null)];
+    assert_eq!(author(removal(), &by_name, &[]).await, "ben");
+    assert_eq!(author(removal().recovered(), &by_name, &[]).await, "nobody");
+}
