@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use futures::{StreamExt, pin_mut};
+use futures::{Stream, StreamExt, pin_mut, stream};
 use kube::runtime::WatchStreamExt;
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::watcher::{self, Event, watcher};
@@ -46,7 +46,7 @@ pub(crate) async fn follow<K, F>(
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     F: Future<Output = ()>,
 {
-    let events = watcher(api, watcher::Config::default()).default_backoff();
+    let events = relisting_watcher(api);
     pin_mut!(events);
     let reader = store.as_reader();
     let mut listed: BTreeMap<String, Arc<K>> = BTreeMap::new();
@@ -87,6 +87,24 @@ pub(crate) async fn follow<K, F>(
             Event::Init | Event::InitApply(_) => {}
         }
     }
+}
+
+/// Returns the events of a watcher that lists again after each error, with backoff.
+///
+/// The library's watcher resumes from its resourceVersion, which after a restore of etcd is silent or skips the restore.
+pub(crate) fn relisting_watcher<K>(
+    api: Api<K>,
+) -> impl Stream<Item = watcher::Result<Event<K>>> + Send
+where
+    K: Resource + Clone + Debug + DeserializeOwned + Send + 'static,
+{
+    let start = move || watcher(api.clone(), watcher::Config::default()).boxed();
+    let events = stream::unfold((start(), start), |(mut events, start)| async move {
+        let event = events.next().await?;
+        let events = if event.is_ok() { events } else { start() };
+        Some((event, (events, start)))
+    });
+    events.default_backoff()
 }
 
 /// Drops `managedFields`, which nobody reads and which are most of an object.
