@@ -224,6 +224,42 @@ subjects:
     name: gitops-reverser
     namespace: gitops-reverser
 ---
+# The Leases from which a new process reads the deletions that it missed.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: gitops-reverser-checkpoints
+  namespace: gitops-reverser
+  labels:
+    app.kubernetes.io/name: gitops-reverser
+    app.kubernetes.io/instance: gitops-reverser
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  # RBAC cannot limit create to a name.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [create]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames:
+      - gitops-reverser-checkpoint-0
+      - gitops-reverser-checkpoint-1
+      - gitops-reverser-checkpoint-2
+      - gitops-reverser-checkpoint-3
+      - gitops-reverser-checkpoint-4
+      - gitops-reverser-checkpoint-5
+      - gitops-reverser-checkpoint-6
+      - gitops-reverser-checkpoint-7
+      - gitops-reverser-checkpoint-8
+      - gitops-reverser-checkpoint-9
+      - gitops-reverser-checkpoint-10
+      - gitops-reverser-checkpoint-11
+      - gitops-reverser-checkpoint-12
+      - gitops-reverser-checkpoint-13
+      - gitops-reverser-checkpoint-14
+      - gitops-reverser-checkpoint-15
+    verbs: [get, update]
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -242,6 +278,24 @@ rules:
     resources: [leases]
     resourceNames: [gitops-reverser]
     verbs: [get, update]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: gitops-reverser-checkpoints
+  namespace: gitops-reverser
+  labels:
+    app.kubernetes.io/name: gitops-reverser
+    app.kubernetes.io/instance: gitops-reverser
+    app.kubernetes.io/version: "0.1.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: gitops-reverser-checkpoints
+subjects:
+  - kind: ServiceAccount
+    name: gitops-reverser
+    namespace: gitops-reverser
 ---
 # Read the front-proxy authentication configuration.
 apiVersion: rbac.authorization.k8s.io/v1

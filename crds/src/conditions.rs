@@ -32,6 +32,8 @@ words! {
         SourceClusterReachable = "SourceClusterReachable",
         /// Every watch has finished its initial replay.
         StreamsRunning = "StreamsRunning",
+        /// Only present while false: deletions may have been missed, or a restart would miss them.
+        DeletionsObserved = "DeletionsObserved",
         /// The folder in Git is safe to write.
         GitPathAccepted = "GitPathAccepted",
         /// No substitution token in Git differs from its live value.
@@ -161,6 +163,10 @@ words! {
         KubeProviderNotReady = "KubeProviderNotReady",
         /// An older GitTarget writes the same folder, or one around or below it.
         TargetConflict = "TargetConflict",
+        /// Documents have no object, and the API server has no history that shows whether the objects were deleted.
+        HistoryUnavailable = "HistoryUnavailable",
+        /// The checkpoint of the target's watches cannot be stored.
+        CheckpointNotWritten = "CheckpointNotWritten",
         /// The spec is not valid.
         ValidationFailed = "ValidationFailed",
         /// Encryption is not asked for.

@@ -20,6 +20,7 @@ mod status;
 
 pub use status::{
     GitTargetStatus, Placement as PlacementStatus, PlacementMode, Retention, Streams,
+    UnobservedDeletions,
 };
 
 /// The printer columns of `kubectl get`.

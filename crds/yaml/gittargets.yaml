@@ -616,6 +616,33 @@ spec:
                 - summary
                 - total
                 type: object
+              unobservedDeletions:
+                description: Documents whose objects may have been deleted while no watch ran. Absent when there are none.
+                properties:
+                  count:
+                    description: Number of documents. They are kept.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  from:
+                    description: Start of the period.
+                    format: date-time
+                    type: string
+                  objects:
+                    description: The objects of the first 20 documents.
+                    items:
+                      type: string
+                    type: array
+                  to:
+                    description: End of the period.
+                    format: date-time
+                    type: string
+                required:
+                - count
+                - from
+                - objects
+                - to
+                type: object
             type: object
         required:
         - spec

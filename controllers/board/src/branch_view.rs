@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{
-    Author, BranchName, Collection, CommitId, GitBranchKey, Layout, Millis, Refusal, RepositoryId,
-    TargetKey, TypeId,
+    Author, BranchName, Collection, CommitId, Gap, GitBranchKey, Layout, Millis, Refusal,
+    RepositoryId, ResourceId, TargetKey, TypeId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -218,6 +218,22 @@ pub struct TargetView {
     pub pending_objects: usize,
     /// Collections with refused or dropped changes that may be writable now. Each needs a fresh snapshot.
     pub resync_needed: Vec<Collection>,
+    /// The resourceVersion of each collection's oldest deletion that has not reached Git. Checkpoints stay behind it.
+    pub unpublished_deletions: BTreeMap<Collection, u64>,
+    /// The gaps that are not evaluated yet, or that left documents without an object.
+    pub gaps: BTreeMap<Collection, Gap>,
+    /// The documents that those gaps left.
+    pub unobserved: Option<Unobserved>,
+}
+
+/// Documents whose objects are gone and may have been deleted during a gap.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unobserved {
+    pub gap: Gap,
+    /// The number of documents.
+    pub count: usize,
+    /// The objects of the first few.
+    pub objects: Vec<ResourceId>,
 }
 
 /// Whether a folder can be written.

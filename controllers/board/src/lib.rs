@@ -22,7 +22,7 @@ pub use applier_view::{
 pub use branch_view::{
     BaseView, BranchView, CollectionProgress, FolderState, IntakeState, JournalState, LayoutView,
     ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind, PushView,
-    Retention, StaleRecipients, TargetView, WindowView,
+    Retention, StaleRecipients, TargetView, Unobserved, WindowView,
 };
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};

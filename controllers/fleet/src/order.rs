@@ -10,8 +10,9 @@ use manifests::Encryption;
 use model::{
     Collection, GitBranchKey, GitProviderKey, KubeProviderKey, Millis, Signature, TargetKey, Uid,
 };
-use source::{Connection, RuleDeclaration};
+use source::{Checkpoints, Connection, RuleDeclaration, SourceHandle};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// Creates a remote. Called whenever a branch writer starts or its credential changes. Cancelling the token aborts the
@@ -70,6 +71,8 @@ pub struct SourceOrder {
 /// Desired state of a mirrored target.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MirrorOrder {
+    /// The UID of the `GitTarget`.
+    pub uid: Uid,
     /// The branch that it writes.
     pub branch: GitBranchKey,
     /// The source that it mirrors from.
@@ -110,6 +113,7 @@ pub struct BranchWriter {
 pub struct FleetHandle {
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) directory: DirectoryReader,
+    pub(crate) checkpoints: Checkpoints,
 }
 
 pub(crate) enum Command {
@@ -122,6 +126,8 @@ pub(crate) enum Command {
     PushNotice(GitBranchKey),
     WriterOf(TargetKey, oneshot::Sender<Option<BranchWriter>>),
     MirrorOf(TargetKey, oneshot::Sender<Option<Arc<crate::Mirror>>>),
+    SourceOf(TargetKey, oneshot::Sender<Option<SourceHandle>>),
+    AcknowledgeGaps(TargetKey),
     KeepSource(Box<SourceOrder>),
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
@@ -134,6 +140,11 @@ impl FleetHandle {
     /// Returns the directory of running actors.
     pub fn directory(&self) -> &DirectoryReader {
         &self.directory
+    }
+
+    /// Returns the checkpoints of the watches, which the caller restores and stores.
+    pub fn checkpoints(&self) -> &Checkpoints {
+        &self.checkpoints
     }
 
     /// Returns whether a branch writer runs for the `GitBranch`, also while it drains.
@@ -222,6 +233,23 @@ impl FleetHandle {
         let (reply, answer) = oneshot::channel();
         self.send(Command::WriterOf(target.clone(), reply)).await?;
         answer.await.map_err(|_| FleetGone)
+    }
+
+    /// Waits until the branch writer has every change that the target's watches read before `moment`.
+    pub async fn accepted_before(&self, target: &TargetKey, moment: Instant) {
+        let (reply, answer) = oneshot::channel();
+        let _gone = self.send(Command::SourceOf(target.clone(), reply)).await;
+        if let Ok(Some(source)) = answer.await {
+            source.accepted_before(target.clone(), moment).await;
+        }
+    }
+
+    /// Stops reporting the documents that gaps in the watch history left in a target's folder.
+    ///
+    /// # Errors
+    /// Fails when the fleet has stopped.
+    pub async fn acknowledge_gaps(&self, target: &TargetKey) -> Result<(), FleetGone> {
+        self.send(Command::AcknowledgeGaps(target.clone())).await
     }
 
     /// Returns the current resourceVersion of each collection of a target. Those that cannot be read are left out.

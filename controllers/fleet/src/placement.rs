@@ -138,6 +138,7 @@ mod tests {
             encryption: None,
             rules: Vec::new(),
             generation,
+            uid: model::Uid::new("0").unwrap(),
         }
     }
 

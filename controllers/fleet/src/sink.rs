@@ -1,12 +1,13 @@
 //! Connects a watch to a branch writer.
 
+use board::{BranchView, Reader};
 use branch::{BranchHandle, BranchMessage};
 use futures::future::BoxFuture;
 use model::{Collection, Delivery, Snapshot, TargetKey};
-use source::{Acceptance, Handover, Sink};
+use source::{Acceptance, Handover, Published, Sink};
 
-/// The inbox of one branch writer, as a source sees it.
-pub(crate) struct BranchSink(pub(crate) BranchHandle);
+/// The inbox and the view of one branch writer, as a source sees it.
+pub(crate) struct BranchSink(pub(crate) BranchHandle, pub(crate) Reader<BranchView>);
 
 impl Sink for BranchSink {
     fn offer(&self, delivery: Delivery) -> BoxFuture<'_, Handover> {
@@ -36,6 +37,21 @@ impl Sink for BranchSink {
 
     fn intake_paused(&self) -> bool {
         self.0.intake_paused()
+    }
+
+    fn published(&self, target: &TargetKey, collection: &Collection) -> Option<Published> {
+        let view = self.1.now();
+        let target = view.targets.get(target)?;
+        let base = view.base.as_ref();
+        Some(Published {
+            commit: base.and_then(|base| {
+                base.commit
+                    .clone()
+                    .or_else(|| base.parent.as_ref()?.commit.clone())
+            }),
+            oldest_deletion: target.unpublished_deletions.get(collection).copied(),
+            gap: target.gaps.get(collection).copied(),
+        })
     }
 }
 

@@ -127,7 +127,7 @@ pub(crate) fn enlist_branch(
         git_context,
         around,
     );
-    let sink = Arc::new(BranchSink(handle.clone()));
+    let sink = Arc::new(BranchSink(handle.clone(), view.clone()));
     let slot = BranchSlot {
         order: order.clone(),
         incarnation,

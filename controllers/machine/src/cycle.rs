@@ -42,6 +42,9 @@ pub struct CycleRequest {
     /// Questions about applied commits.
     #[serde(default)]
     pub history: crate::applier::HistoryQueries,
+    /// The objects whose documents gaps left in each folder. A scan finds out which documents are gone.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub unobserved: BTreeMap<TargetKey, Vec<ResourceId>>,
 }
 
 /// Result of one Git cycle.
@@ -84,7 +87,7 @@ pub enum FetchReason {
     Moved,
     /// The local store had grown too large and was replaced.
     Renewal,
-    /// History was deepened to search for an unanswered push.
+    /// History was deepened to search for an unanswered push, or for the commit of a checkpoint.
     Unanswered,
 }
 
@@ -125,6 +128,9 @@ pub struct FolderScan {
     /// Its encrypted files with outdated recipients.
     #[serde(default)]
     pub stale_recipients: Option<board::StaleRecipients>,
+    /// Those of the request's `unobserved` objects that have no document any more.
+    #[serde(default)]
+    pub removed: Vec<ResourceId>,
 }
 
 /// A push that was sent and not answered.

@@ -96,6 +96,12 @@ pub enum Occurrence {
         /// The commit whose changes it replaced.
         overwritten: crate::state::OverwrittenCommit,
     },
+    /// A snapshot after a gap found documents without an object. They are kept.
+    Unobserved {
+        /// The target whose folder has them.
+        target: TargetKey,
+        documents: board::Unobserved,
+    },
     /// A change was not written.
     Refused {
         /// The target whose folder it was for.

@@ -58,6 +58,8 @@ pub enum BranchMessage {
         target: TargetKey,
         collection: Collection,
     },
+    /// A user has acknowledged the documents that gaps left in the target's folder.
+    AcknowledgeGaps(TargetKey),
     /// Sets the committer of later commits.
     UseCommitter(Signature),
     /// The credential or the remote's connection settings changed: retry immediately.

@@ -134,6 +134,9 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
             + state.deferred_removals(key)
             + state.parked_changes(Some(key)),
         resync_needed: target.resync_needed(),
+        unpublished_deletions: state.unpublished_deletions(key),
+        gaps: state.open_gaps(key),
+        unobserved: state.unobserved(key),
     }
 }
 

@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::applier::Writer;
 use crate::author::Author;
-use crate::name::TargetKey;
+use crate::name::{CommitId, TargetKey};
 use crate::object::DesiredObject;
 use crate::resource::{Collection, ResourceId, Sensitivity, ServedType};
+use crate::time::Millis;
 
 /// One change of one object, on its way to the folder of one target.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -24,6 +25,33 @@ pub struct Delivery {
     /// Whether a user or the applier made the change.
     #[serde(default, skip_serializing_if = "Writer::is_user")]
     pub writer: Writer,
+    /// Set for a deletion that no watch saw live.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovered: Option<Recovered>,
+}
+
+/// Marks a deletion that was read from the API server's history, starting at a checkpoint.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recovered {
+    /// The branch's commit at the checkpoint. A document that somebody else has changed since then is kept.
+    pub since: Option<CommitId>,
+}
+
+/// A period in which a collection was not watched and for which the API server has no history, in wall time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gap {
+    pub from: Millis,
+    pub to: Millis,
+}
+
+impl Gap {
+    /// Returns the shortest period that covers all of the gaps.
+    pub fn covering(gaps: impl IntoIterator<Item = Self>) -> Option<Self> {
+        gaps.into_iter().reduce(|one, other| Self {
+            from: one.from.min(other.from),
+            to: one.to.max(other.to),
+        })
+    }
 }
 
 /// A change to an object.
@@ -84,6 +112,9 @@ pub struct Snapshot {
     pub protected: Vec<ResourceId>,
     /// The resourceVersion at which the set was complete.
     pub resource_version: String,
+    /// Set if deletions before the snapshot may have been missed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gap: Option<Gap>,
 }
 
 impl Delivery {

@@ -23,7 +23,7 @@ pub mod time;
 
 pub use applier::{Applier, ApplierKind, ClaimKey, Writer};
 pub use author::{Author, Identity, Signature};
-pub use delivery::{Change, Delivery, Operation, Snapshot};
+pub use delivery::{Change, Delivery, Gap, Operation, Recovered, Snapshot};
 pub use fields::FieldPath;
 pub use files::{
     Content, ContentId, Contents, Directory, FileChange, FileEntry, FileTree, Files, FilesInMemory,

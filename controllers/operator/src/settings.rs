@@ -49,6 +49,8 @@ pub struct Settings {
     pub commit_request_ttl: Duration,
     /// The Lease that chooses the working process; `None` works without one.
     pub lease: Option<LeaseSettings>,
+    /// How the names of the checkpoint Leases begin.
+    pub lease_prefix: ObjectName,
     /// The Redis that keeps the journals; `None` keeps them in the data directory.
     pub journal_redis: Option<RedisAccess>,
 }
@@ -189,6 +191,7 @@ impl Settings {
             servers: servers(&flags.servers, &flags.ingress.receiver_bind_address),
             commit_request_ttl: flags.saves.commit_request_ttl,
             lease: lease(&flags.leader_election),
+            lease_prefix: flags.leader_election.leader_elect_resource_name.clone(),
             identity,
             journal_redis,
         })

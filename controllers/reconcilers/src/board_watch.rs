@@ -269,6 +269,10 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         last_commit,
         pending_objects,
         resync_needed,
+        unobserved,
+        // These two only move checkpoints.
+        unpublished_deletions: _,
+        gaps: _,
     } = now;
     let waits = |count: usize| count > 0;
     waits(before.pending_objects) == waits(*pending_objects)
@@ -280,6 +284,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         && before.retention == *retention
         && before.last_commit == *last_commit
         && before.resync_needed == *resync_needed
+        && before.unobserved == *unobserved
 }
 
 fn soon(wake: Wake) -> (Wake, Duration) {

@@ -34,6 +34,7 @@ pub(crate) struct Context {
     /// Cancelled once every store has its first complete list.
     pub(crate) stores_ready: tokio_util::sync::CancellationToken,
     pub(crate) fleet: FleetHandle,
+    pub(crate) checkpoints: crate::checkpoints::CheckpointStatus,
     pub(crate) registry: ClaimRegistry,
     pub(crate) event_recorder: EventRecorder,
     pub(crate) wakes: Wakes,

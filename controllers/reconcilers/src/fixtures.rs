@@ -29,6 +29,7 @@ pub(crate) fn settings() -> Settings {
         attribution: None,
         git_limits: Limits::RECOMMENDED,
         namespace: model::Namespace::new("ops").unwrap(),
+        lease_prefix: model::ObjectName::new("test").expect("because the name is valid"),
         instance: "test".to_owned(),
     }
 }

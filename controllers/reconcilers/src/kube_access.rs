@@ -89,6 +89,13 @@ pub(crate) fn names_a_proxy(cluster: &Cluster) -> bool {
     proxy.is_some_and(|proxy| !proxy.is_empty())
 }
 
+/// Returns the URL of the API server that a kubeconfig uses.
+pub(crate) fn server(kubeconfig: &Kubeconfig) -> &str {
+    in_use(kubeconfig)
+        .and_then(|cluster| cluster.server.as_deref())
+        .unwrap_or_default()
+}
+
 fn in_use(kubeconfig: &Kubeconfig) -> Option<&Cluster> {
     let current = kubeconfig.current_context.as_deref()?;
     let mut contexts = kubeconfig.contexts.iter();

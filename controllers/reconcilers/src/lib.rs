@@ -17,6 +17,7 @@ mod routes;
 mod schedule;
 
 mod board_watch;
+mod checkpoints;
 mod claims;
 mod context;
 mod events;

@@ -301,6 +301,7 @@ mod tests {
             attribution: None,
             git_limits: Limits::RECOMMENDED,
             namespace: model::Namespace::new("ops").unwrap(),
+            lease_prefix: model::ObjectName::new("test").expect("because the name is valid"),
             instance: "test".to_owned(),
         }
     }

@@ -23,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::applier_claim::dispatchers::{self, Dispatchers, Operator, Starts};
 use crate::applier_claim::{self, Claim};
+use crate::checkpoints;
 use crate::claims::{self, ClaimRequests};
 use crate::commit_request;
 use crate::context::{Context, Stores};
@@ -135,6 +136,7 @@ impl Reconcilers {
             wakes,
             webhook_paths: WebhookPaths::default(),
             push_notices: PushNotices::default(),
+            checkpoints: checkpoints::CheckpointStatus::default(),
             stores_ready: CancellationToken::new(),
             request_sources: commit_request::SourceClusters::default(),
             kube_clients: kube_provider::KubeClients::default(),
@@ -182,6 +184,7 @@ impl Reconcilers {
         ));
         let mut events = JoinSet::new();
         events.spawn(self.events.run(stop.reports.clone()));
+        events.spawn(checkpoints::run(Arc::clone(&context), stop.reports.clone()));
         events.spawn(commit_request::run(
             Arc::clone(&context),
             self.request_metrics,
@@ -315,6 +318,7 @@ async fn reconcile_everything(
     if !complete(&context.stores).await || !drop_stray_stores(&context).await {
         return;
     }
+    context.checkpoints.restored.cancelled().await;
     context.stores_ready.cancel();
     let git_providers = Arc::new(git_provider::GitProviders(Arc::clone(&context)));
     let git_receivers = Arc::new(git_receiver::GitReceivers(Arc::clone(&context)));

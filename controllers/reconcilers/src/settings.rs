@@ -37,6 +37,8 @@ pub struct Settings {
     pub git_limits: Limits,
     /// The namespace that the operator runs in; it keeps a key of its own there.
     pub namespace: Namespace,
+    /// How the names of the checkpoint Leases in that namespace begin.
+    pub lease_prefix: ObjectName,
     /// The name of this process, as Events report it.
     pub instance: String,
 }

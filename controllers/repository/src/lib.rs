@@ -45,7 +45,7 @@ pub use remote::{PushOutcome, PushRequest, Remote};
 pub use sign::{NewSigningKey, SigningFailed, SigningKey, SigningKeyError};
 pub use snapshot::TreeSnapshot;
 pub use ssh::SshRemote;
-pub use store::{History, HistoryEnd, Store};
+pub use store::{CommitHeader, History, HistoryEnd, Store};
 
 #[cfg(test)]
 mod tests {

@@ -10,10 +10,11 @@ use crate::watch::author::AuthorResolver;
 #[derive(Clone)]
 pub struct Connection(pub(crate) Client, Location, pub(crate) AuditRoute);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 enum Location {
     OwnCluster,
-    Remote,
+    /// With the host and port of its API server, if they are known.
+    Remote(String),
 }
 
 /// The resolver and the route that carry the cluster's audit facts; empty when attribution is off.
@@ -33,7 +34,31 @@ impl AuditRoute {
 impl Connection {
     /// Wraps a client of the cluster.
     pub fn new(client: Client) -> Self {
-        Self(client, Location::Remote, AuditRoute::default())
+        Self(
+            client,
+            Location::Remote(String::new()),
+            AuditRoute::default(),
+        )
+    }
+
+    /// Wraps a client of the cluster whose API server is at `url`.
+    pub fn to_server(client: Client, url: &str) -> Self {
+        let url: http::Uri = url.parse().unwrap_or_default();
+        // Without the user information, because it is stored in checkpoints.
+        let (host, port) = (
+            url.host().unwrap_or_default(),
+            url.port_u16().unwrap_or(443),
+        );
+        let address = format!("{host}:{port}{}", url.path().trim_end_matches('/'));
+        Self(client, Location::Remote(address), AuditRoute::default())
+    }
+
+    /// Returns what identifies the cluster if its UID cannot be read.
+    pub(crate) fn address(&self) -> &str {
+        match &self.1 {
+            Location::OwnCluster => "in-cluster",
+            Location::Remote(address) => address,
+        }
     }
 
     /// Wraps the operator's own client.

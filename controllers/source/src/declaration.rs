@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use model::{Millis, Namespace, RuleKey, Scope, Selector, TargetKey};
+use model::{Millis, Namespace, RuleKey, Scope, Selector, TargetKey, Uid};
 use policy::{ClusterResourceUnion, GrantHolder};
 
 use crate::sink::Sink;
@@ -13,6 +13,8 @@ use crate::sink::Sink;
 pub struct TargetDeclaration {
     /// The target.
     pub target: TargetKey,
+    /// The UID of the GitTarget, which owns its checkpoints.
+    pub uid: Uid,
     /// Increases with each declaration, so that readers of the board know which one a view reflects.
     pub generation: u64,
     /// The destination of its changes. A different `Arc` in a later declaration restarts all watches of the target,

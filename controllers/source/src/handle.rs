@@ -1,9 +1,11 @@
 //! The handle for sending commands to a source.
 
 use model::{Collection, TargetKey};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Instant;
 
 use crate::declaration::TargetDeclaration;
+use crate::watch::cursor::Cursor;
 
 /// How many commands may wait. A sender waits for room; the source never waits for a sender.
 const INBOX_SIZE: usize = 32;
@@ -38,6 +40,8 @@ pub(crate) enum Command {
     Withdraw(TargetKey),
     /// Observe one collection of the target again, or all of them.
     Resync(TargetKey, Option<Collection>),
+    /// Return the cursors of the target's watches.
+    Cursors(TargetKey, oneshot::Sender<Vec<watch::Receiver<Cursor>>>),
     /// Refresh discovery now.
     RefreshDiscovery,
 }
@@ -52,7 +56,7 @@ impl SourceHandle {
         self.send(Command::Declare(declaration)).await
     }
 
-    /// Stops every watch of the target. What was not delivered yet is dropped.
+    /// Stops every watch of the target. What was not delivered yet is dropped, and its checkpoints stay.
     ///
     /// # Errors
     /// Fails when the source has ended.
@@ -71,6 +75,20 @@ impl SourceHandle {
         collection: Option<Collection>,
     ) -> Result<(), SourceGone> {
         self.send(Command::Resync(target, collection)).await
+    }
+
+    /// Waits until every change that the target's watches read before `moment` is accepted, or its watch has ended.
+    pub async fn accepted_before(&self, target: TargetKey, moment: Instant) {
+        let (reply, cursors) = oneshot::channel();
+        let _gone = self.send(Command::Cursors(target, reply)).await;
+        for mut cursor in cursors.await.unwrap_or_default() {
+            let is_past = |cursor: &Cursor| {
+                cursor
+                    .oldest_unaccepted
+                    .is_none_or(|read_at| read_at > moment)
+            };
+            let _has_ended = cursor.wait_for(is_past).await.is_err();
+        }
     }
 
     /// Asks the cluster now what it serves, for callers who know that it changed.

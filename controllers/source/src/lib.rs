@@ -2,12 +2,15 @@
 //!
 //! Each [`Source`] serves one `KubeProvider`. It discovers the cluster's types ([`catalog`]), resolves each target's
 //! rules into collections ([`plan`]), and runs one watch per target and collection (`watch`). Changes go to the
-//! target's [`Sink`] and status goes to the board. The crate knows neither Git nor the CRDs; the caller authorizes a
+//! target's [`Sink`] and status goes to the board; [`checkpoint`] tracks where a
+//! later watch has to look for deletions. The crate knows neither Git nor the CRDs; the caller authorizes a
 //! target before declaring it.
 //!
 //! Start with [`declaration`] and [`sink`] (input and output), then the pure [`catalog`], [`plan`] and
 //! `watch::session`, and last `watch::run` and `actor`, which do the I/O.
 
+pub mod checkpoint;
+mod cluster_id;
 pub mod declaration;
 mod fence;
 pub mod handle;
@@ -27,9 +30,10 @@ mod watch;
 
 pub use actor::{Clock, Publishers, Source};
 pub use catalog::{KindSchema, TypeCatalogView};
+pub use checkpoint::{Checkpoints, TargetCheckpoints};
 pub use connection::Connection;
 pub use declaration::{ClusterGrant, ItemDeclaration, RuleDeclaration, TargetDeclaration};
 pub use handle::{Inbox, SourceGone, SourceHandle, channel};
 pub use metrics::Metrics;
 pub use settings::Settings;
-pub use sink::{Acceptance, Handover, Sink};
+pub use sink::{Acceptance, Handover, Published, Sink};

@@ -80,6 +80,8 @@ label!(
         Replay = "replay",
         /// A replay through LIST.
         ListFallback = "list_fallback",
+        /// A read of the events before a snapshot.
+        History = "history",
     }
 );
 

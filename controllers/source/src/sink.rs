@@ -1,7 +1,7 @@
 //! The interface through which watches deliver changes.
 
 use futures::future::BoxFuture;
-use model::{Collection, Delivery, Snapshot, TargetKey};
+use model::{Collection, CommitId, Delivery, Gap, Snapshot, TargetKey};
 
 /// The destination of a target's changes, implemented elsewhere on top of a branch handle.
 ///
@@ -26,6 +26,22 @@ pub trait Sink: Send + Sync + 'static {
 
     /// Returns whether the sink has paused intake; reported as the reason why a watch waits.
     fn intake_paused(&self) -> bool;
+
+    /// Returns how much of what the sink has accepted is in Git, or `None` while it does not know the target.
+    fn published(&self, _target: &TargetKey, _collection: &Collection) -> Option<Published> {
+        None
+    }
+}
+
+/// How much of a collection's accepted changes is in Git.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Published {
+    /// The branch's commit, once it is known.
+    pub commit: Option<CommitId>,
+    /// The resourceVersion of the oldest deletion that is not in Git.
+    pub oldest_deletion: Option<u64>,
+    /// The gap that is still reported for the collection, or has yet to be.
+    pub gap: Option<Gap>,
 }
 
 /// The pending result of a delivery.

@@ -35,6 +35,9 @@ pub struct GitTargetStatus {
     /// Documents kept because of the prune mode. Absent before the first resync and while suspended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<Retention>,
+    /// Documents whose objects may have been deleted while no watch ran. Absent when there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unobserved_deletions: Option<UnobservedDeletions>,
     /// The layout of the folder at the last scan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
@@ -80,6 +83,21 @@ pub struct Retention {
     /// When the count or the mode last changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_changed_at: Option<Time>,
+}
+
+/// Documents without an object that were found after a period for which the API server has no watch history.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UnobservedDeletions {
+    /// Start of the period.
+    pub from: Time,
+    /// End of the period.
+    pub to: Time,
+    /// Number of documents. They are kept.
+    #[schemars(range(min = 0))]
+    pub count: i32,
+    /// The objects of the first 20 documents.
+    pub objects: Vec<String>,
 }
 
 /// The layout of a folder.

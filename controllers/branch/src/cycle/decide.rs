@@ -48,6 +48,7 @@ impl Cycle<'_> {
             return Ok(DraftResult::Suspended);
         }
         let policy = self.git.policy(&target, target.prune, &draft.types());
+        let kept = self.changed_by_others(draft, &policy)?;
         let snapshot = match self.attempt()?.snapshot(&target.folder) {
             Ok(snapshot) => snapshot,
             Err(error) => return refuse_folder(&error, &target.folder),
@@ -60,7 +61,7 @@ impl Cycle<'_> {
         };
         let (intents, mut findings) = match reduced {
             Some((intent, findings)) => (vec![intent], findings),
-            None => (intents(draft), Findings::default()),
+            None => (intents(draft, &kept), Findings::default()),
         };
         let outcome = self.plan(
             &snapshot.files,
@@ -72,7 +73,8 @@ impl Cycle<'_> {
         if !outcome.folder.is_accepted() {
             return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
         }
-        let retained = retained(&outcome);
+        let mut retained = retained(&outcome);
+        retained.extend(kept);
         let refused = refused(&outcome);
         if target.coordination.is_some() && !refused.is_empty() {
             let upserts = manifests::DecidedActions::capturing(&intents).upserts;
@@ -201,6 +203,7 @@ impl Cycle<'_> {
             state,
             layout,
             stale_recipients: None,
+            removed: Vec::new(),
         };
         let files = match snapshot {
             Ok(snapshot) => snapshot.map_or_else(Files::default, |snapshot| snapshot.files),
@@ -235,6 +238,12 @@ impl Cycle<'_> {
             FolderVerdict::Refused(issues) => FolderState::Refused(issues),
         };
         let mut scan = scan(state, Some(found.layout));
+        if let (Some(unobserved), Ok(folder)) =
+            (self.request.unobserved.get(&target.key), folder.accept())
+        {
+            scan.removed
+                .extend(unobserved.iter().filter(|id| !folder.contains(id)).cloned());
+        }
         if let Some(encryption) = keyring.encryption(&target.key) {
             let stale = folders
                 .known(&target.folder)
@@ -256,10 +265,12 @@ fn refuse_folder(error: &StoreError, folder: &FolderPath) -> Result<DraftResult,
     }
 }
 
-fn intents(draft: &Draft) -> Vec<Intent> {
+/// Returns what to plan for a draft, leaving out the changes of the `kept` objects.
+fn intents(draft: &Draft, kept: &BTreeSet<ResourceId>) -> Vec<Intent> {
     match &draft.kind {
         DraftKind::Window { entries, .. } => entries
             .iter()
+            .filter(|entry| !kept.contains(entry.object_id()))
             .map(|entry| match &entry.change {
                 Change::Upsert { object, .. } => Intent::Upsert(Arc::clone(object)),
                 Change::Remove { id, .. } => Intent::Remove { id: id.clone() },

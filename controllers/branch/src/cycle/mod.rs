@@ -15,6 +15,7 @@ mod order;
 mod overwrite;
 mod projection;
 mod publish;
+mod recovered;
 mod saves;
 pub(crate) mod tally;
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use board::{ProvedBy, PublicationErrorKind};
 use model::{CommitId, TargetKey, TypeId};
-use repository::{Advertisement, HistoryEnd, SigningKey};
+use repository::{Advertisement, History, HistoryEnd, SigningKey};
 
 use super::cycle_error::{from_remote, from_store, store_is_closed};
 use super::git_context::{BaseCommit, GitContext};
@@ -230,26 +230,44 @@ impl Cycle<'_> {
         tip: &CommitId,
         sent: &Unanswered,
     ) -> Result<bool, CycleError> {
+        let history = self.search_history(tip, sent.on.as_ref(), |history| {
+            history.contains(&sent.commit)
+        })?;
+        match history.end {
+            _ if history.contains(&sent.commit) => Ok(true),
+            // When in doubt, write twice rather than never.
+            HistoryEnd::Complete | HistoryEnd::Shallow => Ok(false),
+            // A store contains only fetched or accepted commits, so ours is in it if it landed further down.
+            HistoryEnd::Limit => self
+                .git
+                .opened_store()?
+                .has(&sent.commit)
+                .map_err(|error| from_store(&error)),
+        }
+    }
+
+    /// Returns the commits after `base`, deepening the history until it is enough, complete or at the limit.
+    pub(super) fn search_history(
+        &mut self,
+        tip: &CommitId,
+        base: Option<&CommitId>,
+        is_enough: impl Fn(&History) -> bool,
+    ) -> Result<History, CycleError> {
         let GitContext { remote, store, .. } = &mut *self.git;
         let store = store.as_mut().ok_or_else(store_is_closed)?;
         loop {
-            let history = store.history_between(tip, sent.on.as_ref(), SEARCHED as usize);
+            let history = store.history_between(tip, base, SEARCHED as usize);
             let history = history.map_err(|error| from_store(&error))?;
-            match history.end {
-                _ if history.contains(&sent.commit) => return Ok(true),
-                HistoryEnd::Shallow if self.depth.get() < SEARCHED => {
-                    self.depth = self.depth.saturating_mul(DEEPER);
-                    let deepened = remote.deepen(store, tip, self.depth);
-                    deepened.map_err(|error| from_remote(&error))?;
-                    self.outcome.fetches.push(FetchReason::Unanswered);
-                }
-                // When in doubt, write twice rather than never.
-                HistoryEnd::Complete | HistoryEnd::Shallow => return Ok(false),
-                // A store contains only fetched or accepted commits, so ours is in it if it landed further down.
-                HistoryEnd::Limit => {
-                    return store.has(&sent.commit).map_err(|error| from_store(&error));
-                }
+            if history.end != HistoryEnd::Shallow
+                || self.depth.get() >= SEARCHED
+                || is_enough(&history)
+            {
+                return Ok(history);
             }
+            self.depth = self.depth.saturating_mul(DEEPER);
+            let deepened = remote.deepen(store, tip, self.depth);
+            deepened.map_err(|error| from_remote(&error))?;
+            self.outcome.fetches.push(FetchReason::Unanswered);
         }
     }
 

@@ -147,6 +147,7 @@ fn delivery(kind: &str, name: &str, value: &str, by: &str) -> Delivery {
             email: None,
             impersonated_by: None,
         }),
+        recovered: None,
     }
 }
 

@@ -225,11 +225,12 @@ impl BranchActor {
             for event in batch.events {
                 ended = ended.or(self.feed(event));
             }
+            // First, so that no checkpoint passes a deletion that the view does not show yet.
+            self.publish();
             for taken in batch.taken {
                 // The sender may have stopped waiting.
                 let _gone = taken.send(());
             }
-            self.publish();
         }
         // Cancel a pending permit request, so that another branch gets the permit.
         self.coming = None;
@@ -496,6 +497,9 @@ impl BranchActor {
             } => {
                 let (path, overwritten) = (&overwritten.path, &overwritten.commit);
                 tracing::warn!(%branch, %target, %commit, %overwritten, %path, "replaced a change that was not applied");
+            }
+            Occurrence::Unobserved { target, documents } => {
+                tracing::warn!(%branch, %target, documents = documents.count, "keeping documents whose objects may have been deleted unobserved");
             }
             Occurrence::Refused { target, refusal } => {
                 tracing::warn!(%branch, %target, code = %refusal.code, "not written: {refusal}");

@@ -65,6 +65,7 @@ pub struct Fleet {
     providers: BTreeMap<KubeProviderKey, SourceOrder>,
     sources: BTreeMap<KubeProviderKey, SourceSlot>,
     placements: Placements,
+    checkpoints: source::Checkpoints,
     actors: JoinSet<()>,
     who: BTreeMap<Id, ActorKey>,
     restarts: Restarts<RestartKind>,
@@ -86,6 +87,7 @@ impl Fleet {
         let handle = FleetHandle {
             commands: sender,
             directory: directory.reader(),
+            checkpoints: source::Checkpoints::default(),
         };
         let fleet = Self {
             settings,
@@ -96,6 +98,7 @@ impl Fleet {
             providers: BTreeMap::new(),
             sources: BTreeMap::new(),
             placements: Placements::default(),
+            checkpoints: handle.checkpoints.clone(),
             actors: JoinSet::new(),
             who: BTreeMap::new(),
             restarts: Restarts::default(),
@@ -168,12 +171,18 @@ impl Fleet {
             Command::Mirror(order) => self.mirror(*order).await,
             Command::Withdraw(target) => self.withdraw(&target).await,
             Command::Resync(target, collection) => {
-                let source = self
-                    .placements
-                    .get(&target)
-                    .map(|placement| &placement.order.source);
-                if let Some(slot) = source.and_then(|source| self.sources.get(source)) {
-                    let _gone = slot.handle.resync(target, collection).await;
+                if let Some(source) = self.source_of(&target) {
+                    let _gone = source.resync(target, collection).await;
+                }
+            }
+            Command::SourceOf(target, reply) => drop(reply.send(self.source_of(&target).cloned())),
+            Command::AcknowledgeGaps(target) => {
+                let placement = self.placements.get(&target);
+                if let Some(slot) = placement.and_then(|it| self.branches.get(&it.order.branch)) {
+                    let _gone = slot
+                        .handle
+                        .notify(BranchMessage::AcknowledgeGaps(target))
+                        .await;
                 }
             }
             Command::DropStrayStores(live) => self.drop_stray_stores(live),
@@ -330,6 +339,7 @@ impl Fleet {
             publishers,
             clock: Arc::new(move || clock.now()),
             metrics: self.settings.source_metrics.clone(),
+            checkpoints: self.checkpoints.clone(),
         };
         let run = source.run(inbox, slot.cancel.clone());
         let id = self.actors.spawn(run).id();
@@ -407,6 +417,7 @@ impl Fleet {
             (Some(_), Some(source)) => {
                 let declaration = TargetDeclaration {
                     target: due.target.clone(),
+                    uid: order.uid.clone(),
                     generation: order.generation,
                     sink: Arc::clone(&branch.sink) as Arc<dyn source::Sink>,
                     rules: order.rules.clone(),

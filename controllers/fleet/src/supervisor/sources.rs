@@ -1,6 +1,7 @@
 //! Runs a source only while a target uses it, so that an unused KubeProvider costs its cluster nothing.
 
-use model::KubeProviderKey;
+use model::{KubeProviderKey, TargetKey};
+use source::SourceHandle;
 
 use super::Fleet;
 use crate::order::SourceOrder;
@@ -15,6 +16,12 @@ impl Fleet {
     pub(super) fn remove_provider(&mut self, key: &KubeProviderKey) {
         self.providers.remove(key);
         self.sync_source(key);
+    }
+
+    /// Returns the running source of a target.
+    pub(super) fn source_of(&self, target: &TargetKey) -> Option<&SourceHandle> {
+        let provider = &self.placements.get(target)?.order.source;
+        Some(&self.sources.get(provider)?.handle)
     }
 
     /// Starts, replaces or stops the source of a provider.

@@ -201,6 +201,7 @@ fn leave_a_journal(data: &Path) -> std::path::PathBuf {
             resource_version: "7".to_owned(),
         },
         author: Author::Operator,
+        recovered: None,
     };
     let mut journal = FileJournal::new(&path, owner, None);
     assert!(journal.recover().trouble.is_none());

@@ -38,6 +38,7 @@ fn delivery(change: Change) -> Delivery {
         },
         change,
         author: alice(),
+        recovered: None,
     }
 }
 
@@ -126,6 +127,7 @@ fn snapshot(resource_version: &str, scope: Scope) -> Snapshot {
         objects: Vec::new(),
         protected: Vec::new(),
         resource_version: resource_version.to_owned(),
+        gap: None,
     }
 }
 

@@ -5,6 +5,7 @@
 //! [`permit`] gates cycles, and [`recovery`] handles a previous writer's journal. This file sequences them.
 
 mod applies;
+mod gaps;
 mod outcome;
 mod permit;
 mod recovery;
@@ -14,14 +15,18 @@ mod saves;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod unpublished_deletions;
 mod window;
 mod writes;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use board::{BranchView, IntakeState, ProvedBy, PublicationErrorKind, PushView};
-use model::{BranchName, CommitId, GitBranchKey, Millis, Now, RepositoryId, Signature, TargetKey};
+use model::{
+    BranchName, Collection, CommitId, Gap, GitBranchKey, Millis, Now, RepositoryId, Signature,
+    TargetKey,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::cycle::{CycleRequest, Unanswered};
@@ -112,6 +117,8 @@ pub struct BranchState {
     recovery: Recovery,
     saves: saves::Saves,
     removals: Removals,
+    unpublished_deletions: unpublished_deletions::UnpublishedDeletions,
+    gaps: gaps::Gaps,
     applies: applies::Applies,
     /// Writes settled in this step.
     settled: Vec<Settled>,
@@ -163,6 +170,8 @@ impl BranchState {
             recovery: Recovery::default(),
             saves: saves::Saves::default(),
             removals: Removals::default(),
+            unpublished_deletions: unpublished_deletions::UnpublishedDeletions::default(),
+            gaps: gaps::Gaps::default(),
             applies: applies::Applies::default(),
             settled: Vec::new(),
             dropped: Vec::new(),
@@ -175,6 +184,8 @@ impl BranchState {
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
         self.applies.now = now;
+        self.unpublished_deletions.note(&event);
+        self.gaps.note(&event);
         match event {
             Event::Recovered {
                 deliveries,
@@ -302,10 +313,13 @@ impl BranchState {
                 }
                 self.targets.withdraw(&key);
                 self.drop_removals(&key);
+                self.gaps.forget_target(&key);
             }
             BranchMessage::ForgetCollection { target, collection } => {
                 self.targets.forget_collection(&target, &collection);
+                self.gaps.forget(&target, &collection);
             }
+            BranchMessage::AcknowledgeGaps(target) => self.gaps.acknowledge(&target),
             BranchMessage::UseCommitter(committer) => self.committer = committer,
             BranchMessage::CredentialChanged => self.try_at_once(now),
             BranchMessage::Save(accepted) => self.take_save(now, accepted),
@@ -419,6 +433,7 @@ impl BranchState {
             drafts: self.drafts.iter().cloned().collect(),
             saves: self.saves.writes(),
             history: self.history_queries(),
+            unobserved: self.gaps.documents(),
         };
         self.ls_remote_wanted = false;
         self.cycle = CycleState::Runs;
@@ -532,6 +547,18 @@ impl BranchState {
     /// Returns the recovered writes and the messages that are held behind them.
     pub(crate) fn recovered(&self) -> impl Iterator<Item = board::PendingView> + '_ {
         self.recovery.pending()
+    }
+
+    pub(crate) fn unpublished_deletions(&self, target: &TargetKey) -> BTreeMap<Collection, u64> {
+        self.unpublished_deletions.oldest(target)
+    }
+
+    pub(crate) fn open_gaps(&self, target: &TargetKey) -> BTreeMap<Collection, Gap> {
+        self.gaps.open(target)
+    }
+
+    pub(crate) fn unobserved(&self, target: &TargetKey) -> Option<board::Unobserved> {
+        self.gaps.report(target)
     }
 
     pub(crate) fn buffered(&self) -> usize {

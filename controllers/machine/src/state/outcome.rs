@@ -35,10 +35,12 @@ impl BranchState {
             self.foreign = outcome.foreign;
         }
         for scan in outcome.folders {
+            self.gaps.resolve(&scan.target, scan.removed.iter());
             if let Some(target) = self.targets.get_mut(&scan.target) {
                 let is_news = target.note_scan(&scan);
                 target.note_layout(now, scan.layout, scan.commit);
                 target.stale_recipients = scan.stale_recipients;
+                target.forget_retained(now, &scan.removed);
                 if !is_news {
                     continue;
                 }
@@ -185,6 +187,7 @@ impl BranchState {
         effects: &mut Vec<Effect>,
     ) {
         self.note_verdict(draft, &verdict);
+        self.evaluate_gaps(draft, &verdict.retained, effects);
         let key = draft.target_key().clone();
         if let Some(target) = self.targets.get_mut(&key) {
             target.folder = FolderState::Accepted;

@@ -123,6 +123,7 @@ impl Recovery {
             | BranchMessage::Applier(..)
             | BranchMessage::ConfigureTarget(_)
             | BranchMessage::WithdrawTarget(_)
+            | BranchMessage::AcknowledgeGaps(_)
             | BranchMessage::ForgetCollection { .. } => {
                 if !self.is_unresolved {
                     return Some(message);

@@ -42,6 +42,13 @@ impl Removals {
         was_deferred.then_some(delivery)
     }
 
+    /// Returns whether an unsettled delete is the latest change of the object.
+    pub(super) fn contains(&self, target: &TargetKey, id: &ResourceId) -> bool {
+        self.by_object
+            .get(target)
+            .is_some_and(|objects| objects.contains_key(id))
+    }
+
     /// Counts the deferred deletes of all targets.
     pub(super) fn deferred_count(&self) -> usize {
         self.deferred.values().map(BTreeSet::len).sum()

@@ -263,10 +263,19 @@ impl BranchState {
                 self.fail_save(now, &accepted, &cause);
             } else if accepted.save.commit_empty {
                 self.draft_empty_commit(now, accepted);
+            } else if self.has_unpushed_writes(&accepted.save.target) {
+                // The author's edits may be in one of them, so "nothing to commit" waits for their push.
+                let behind = self.new_id();
+                self.saves.start_writing(behind, accepted, false);
             } else {
                 self.finish_without_commit(now, &accepted, SaveResult::NoWindow);
             }
         }
+    }
+
+    fn has_unpushed_writes(&self, target: &TargetKey) -> bool {
+        self.drafts.iter().any(|draft| draft.target_key() == target)
+            || self.pending.iter().any(|write| write.target.key == *target)
     }
 
     /// Returns why the target's edits do not reach Git, which a "nothing to commit" result would hide.
@@ -334,11 +343,15 @@ impl BranchState {
             let is_queued = drafts.binary_search_by_key(id, |draft| draft.id).is_ok()
                 || pending.binary_search_by_key(id, |write| write.id).is_ok();
             // What the window matched may be in an earlier commit that is not pushed yet.
-            let follows_unpushed = pending.front().is_some_and(|write| write.id < *id);
+            let follows_unpushed = pending.front().is_some_and(|write| write.id < *id)
+                || drafts.front().is_some_and(|draft| draft.id < *id);
             !is_queued && (save.failure.is_some() || !follows_unpushed)
         };
         let over: Vec<_> = self.saves.writing.extract_if(.., is_over).collect();
-        for (_, save) in over {
+        for (_, mut save) in over {
+            if !save.had_window && save.failure.is_none() {
+                save.failure = self.why_unwritable(&save.accepted.save.target);
+            }
             self.finish_save(now, &save.accepted, save.outcome(None));
         }
         if self.saves.recovered_until <= now.monotonic && !self.recovery.is_unresolved() {

@@ -245,6 +245,17 @@ impl TargetState {
         }
     }
 
+    /// Stops counting retained documents that somebody removed from the folder.
+    pub(super) fn forget_retained(&mut self, now: Now, removed: &[ResourceId]) {
+        for id in removed {
+            for retained in self.retained.values_mut() {
+                if retained.remove(id) {
+                    self.retention_changed_at = now.wall;
+                }
+            }
+        }
+    }
+
     /// Advances a collection's progress. A later snapshot never resets a published first snapshot.
     pub(super) fn advance(&mut self, collection: &Collection, to: CollectionProgress) {
         let progress = Arc::make_mut(&mut self.collections)

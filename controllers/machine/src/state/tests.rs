@@ -1,6 +1,7 @@
 //! The machine against a remote that is a few lines of data, under a clock moved by hand.
 
 mod applies;
+mod checkpoints;
 mod refused_folder;
 mod saves;
 
@@ -114,6 +115,7 @@ fn delivery(to: &str, name: &str, version: u64, by: &str) -> BranchMessage {
             operation: Operation::Update,
         },
         author: author(by),
+        recovered: None,
     };
     // The world numbers what it accepts.
     let number = DeliveryNumber::default();
@@ -877,6 +879,7 @@ fn a_snapshot_closes_the_window_before_it() {
         objects: vec![object("x", 2)],
         protected: Vec::new(),
         resource_version: "2".to_owned(),
+        gap: None,
     })));
     let request = world.running.clone().unwrap();
     let _first = request
@@ -925,6 +928,7 @@ fn a_kept_document_counts_until_its_object_is_back() {
         objects: Vec::new(),
         protected: Vec::new(),
         resource_version: "2".to_owned(),
+        gap: None,
     })));
     world.pass(20_000);
     world.end_cycle(End::Works);
@@ -964,6 +968,7 @@ fn a_layout_is_dated_by_its_change_and_not_by_the_last_look() {
             commit: at.map(commit),
             state: FolderState::Accepted,
             layout: layout.clone(),
+            removed: Vec::new(),
         };
         let outcome = CycleOutcome {
             folders: vec![scan],
@@ -996,6 +1001,7 @@ fn what_no_longer_feeds_a_target_is_forgotten() {
         objects: Vec::new(),
         protected: Vec::new(),
         resource_version: "2".to_owned(),
+        gap: None,
     })));
     assert_eq!(
         world.state.view().targets[&target("a")].collections.len(),

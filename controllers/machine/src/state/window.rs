@@ -135,7 +135,12 @@ fn accumulate_fields(before: &Change, after: &mut Change) {
 impl BranchState {
     pub(super) fn take_delivery(&mut self, now: Now, accepted: Accepted) {
         let Accepted { number, delivery } = &accepted;
-        if self.recovery.has_seen(delivery) {
+        // The history repeats a deletion that was accepted after the checkpoint, without its author.
+        let is_repeated = delivery.recovered.is_some()
+            && self
+                .removals
+                .contains(&delivery.target, delivery.object_id());
+        if is_repeated || self.recovery.has_seen(delivery) {
             return self.settle_one(*number, Settlement::Unneeded);
         }
         if let Some(accepted) = self.coordinate_change(now, accepted) {

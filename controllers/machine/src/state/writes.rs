@@ -178,8 +178,9 @@ impl BranchState {
         }
     }
 
-    pub(super) fn queue_snapshot(&mut self, now: Now, snapshot: Snapshot) {
+    pub(super) fn queue_snapshot(&mut self, now: Now, mut snapshot: Snapshot) {
         self.close_window(now);
+        self.gaps.carry_over(&mut snapshot);
         self.recovery.forget_seen(&snapshot);
         self.supersede_removals(&snapshot);
         let Some(target) = self.targets.config(&snapshot.target) else {
@@ -188,6 +189,7 @@ impl BranchState {
         self.targets
             .note_queued(&snapshot.target, &snapshot.collection);
         if target.suspended {
+            self.gaps.forget(&snapshot.target, &snapshot.collection);
             self.targets
                 .note_lost(&snapshot.target, snapshot.collection);
             return;
@@ -214,6 +216,7 @@ impl BranchState {
         }
         for number in numbers.iter() {
             self.removals.forget(number);
+            self.unpublished_deletions.settle(number);
         }
         match self.settled.last_mut() {
             Some(last) if last.how == how => last.numbers.extend(&numbers),
@@ -226,6 +229,11 @@ impl BranchState {
         let count = u64::try_from(numbers.iter().count()).unwrap_or(u64::MAX);
         if count == 0 {
             return;
+        }
+        if matches!(why, DropReason::TargetGone | DropReason::TargetMissing) {
+            for number in numbers.iter() {
+                self.unpublished_deletions.hold_until_snapshot(number);
+            }
         }
         self.settle(numbers, Settlement::Dropped);
         let same = |known: &&mut Dropped| known.why == why && known.target == *target;

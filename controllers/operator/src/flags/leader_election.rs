@@ -17,7 +17,7 @@ pub struct LeaderElectionFlags {
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub leader_elect: bool,
 
-    /// Name of that Lease.
+    /// Name of that Lease. With or without it, the checkpoints are in the Leases NAME-checkpoint-0 to NAME-checkpoint-15.
     #[arg(long, value_name = "NAME", default_value = "gitops-reverser", value_parser = lease_name)]
     pub leader_elect_resource_name: ObjectName,
 

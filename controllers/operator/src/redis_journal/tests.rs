@@ -157,6 +157,7 @@ fn delivery(kind: &str) -> Delivery {
             email: None,
             impersonated_by: None,
         }),
+        recovered: None,
     }
 }
 

@@ -192,6 +192,7 @@ fn reconciler_settings(settings: &Settings) -> reconcilers::Settings {
             ..Limits::RECOMMENDED
         },
         namespace: settings.identity.namespace.clone(),
+        lease_prefix: settings.lease_prefix.clone(),
         instance: settings.identity.pod_name.clone(),
     }
 }

@@ -12,10 +12,11 @@ use model::{ClaimKey, CommitId, GitBranchKey, TargetKey};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::admission::{self, Admission};
-use super::server::{RETRY_INTERVAL, Server, has_code, warn_retrying};
+use super::server::{RETRY_INTERVAL, Server, warn_retrying};
 use super::status::{self, Applied};
 use crate::applier_claim::claim_of;
 use crate::context::git_branch_of;
+use crate::failure::has_code;
 use crate::place::NamespacedName;
 
 /// How long a request follows its apply.

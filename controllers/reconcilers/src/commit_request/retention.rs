@@ -7,8 +7,9 @@ use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use serde_json::json;
 
-use super::server::{Server, Verb, has_code};
+use super::server::{Server, Verb};
 use crate::convert::times;
+use crate::failure::has_code;
 
 /// The longest sleep before a deletion, so that a clock that was corrected meanwhile is noticed.
 const MAX_WAIT: Duration = Duration::from_secs(3600);

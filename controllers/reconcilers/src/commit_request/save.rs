@@ -11,18 +11,21 @@ use fleet::BranchWriter;
 use kube::ResourceExt;
 use kube::api::PostParams;
 use model::{Author, Identity, Millis, TargetKey, TypeId, Uid};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Origin;
 use super::admission::{self, Admission};
-use super::server::{RETRY_INTERVAL, Server, Verb, has_code, warn_retrying};
+use super::server::{RETRY_INTERVAL, Server, Verb, warn_retrying};
 use super::status::{self, Ending};
 use crate::context::git_branch_of;
+use crate::failure::has_code;
 use crate::kube_provider::route;
 use crate::place::{self, NamespacedName};
 
 /// How long a request waits for a branch writer, on top of its own timers.
 const SAFETY_MARGIN: Millis = 120_000;
+/// How much later than a request the watch may read an edit that was made before it.
+const WATCH_SKEW: Duration = Duration::from_millis(100);
 /// How often a missing GitTarget or branch writer is looked for.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often an old request that this server does not own is checked again.
@@ -62,7 +65,9 @@ impl Server {
                 match self.author(&request, &uid, &provider.0, &provider.1).await {
                     Some(author) => {
                         let save = save_of(&request, uid, &target, author, is_overdue);
-                        return self.claim_and_follow(request, save, deadline).await;
+                        return self
+                            .claim_and_follow(request, save, first_seen, deadline)
+                            .await;
                     }
                     None => Ending::new(
                         Reason::AuthorUnresolved,
@@ -143,6 +148,7 @@ impl Server {
         &self,
         mut request: CommitRequest,
         save: Save,
+        first_seen: Instant,
         mut deadline: Millis,
     ) -> kube::Result<Step> {
         if self.stopping.is_cancelled() {
@@ -163,8 +169,38 @@ impl Server {
                 return wait_if_outdated(error);
             }
         }
+        if !save.resume_only {
+            let waited = self
+                .await_earlier_edits(&mut request, &save.target, first_seen)
+                .await;
+            deadline = deadline.saturating_add(waited);
+        }
         self.follow(&mut request, save, deadline).await;
         Ok(Step::Done)
+    }
+
+    /// Waits until the branch writer has the edits that were made before the request, which may still be waiting for
+    /// their author or for room in the buffer. Returns how long that took.
+    async fn await_earlier_edits(
+        &self,
+        request: &mut CommitRequest,
+        target: &TargetKey,
+        first_seen: Instant,
+    ) -> Millis {
+        let (began, moment) = (self.context.wall(), first_seen + WATCH_SKEW);
+        sleep_until(moment).await;
+        while timeout(
+            RETRY_INTERVAL,
+            self.context.fleet.accepted_before(target, moment),
+        )
+        .await
+        .is_err()
+        {
+            let message = "waiting for edits that were made before this request";
+            self.report(request, Reason::WaitingForWindow, message)
+                .await;
+        }
+        self.context.wall().saturating_sub(began)
     }
 
     /// Hands the save to its branch writer, and to that writer's successor if it ends without an outcome. Returns early

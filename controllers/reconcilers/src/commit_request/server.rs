@@ -7,8 +7,7 @@ use std::time::Duration;
 use crds::CommitRequest;
 use futures::StreamExt;
 use futures::stream::select_all;
-use kube::runtime::WatchStreamExt;
-use kube::runtime::watcher::{self, Event, watcher};
+use kube::runtime::watcher::Event;
 use kube::{Api, Client, ResourceExt};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -19,6 +18,8 @@ use tokio_util::task::TaskTracker;
 use super::save::Step;
 use super::{Metrics, status};
 use crate::context::Context;
+use crate::failure::has_code;
+use crate::follow::relisting_watcher;
 use crate::place::NamespacedName;
 use crate::routes::Wake;
 
@@ -135,7 +136,7 @@ impl Server {
         let cluster = &server.cluster;
         let streams = cluster.scopes.iter().enumerate().map(|(index, scope)| {
             let api = Cluster::api(&cluster.client, scope);
-            let events = watcher(api, watcher::Config::default()).default_backoff();
+            let events = relisting_watcher(api);
             events.map(move |event| (index, event)).boxed()
         });
         let mut events = select_all(streams.collect::<Vec<_>>());
@@ -279,11 +280,6 @@ impl Watched {
         self.requests.insert(uid, sender);
         Some(receiver)
     }
-}
-
-/// Returns whether the API server answered with this HTTP status code.
-pub(super) fn has_code(error: &kube::Error, code: u16) -> bool {
-    matches!(error, kube::Error::Api(status) if status.code == code)
 }
 
 pub(super) fn warn_retrying(request: &CommitRequest, error: &kube::Error) {

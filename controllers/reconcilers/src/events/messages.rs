@@ -114,6 +114,12 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 overwritten.path
             ),
         },
+        Occurrence::Unobserved { documents, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: Reason::HistoryUnavailable.as_str().to_owned(),
+            message: crate::git_target::deletions::describe(documents),
+        },
         Occurrence::Refused { refusal, target } => {
             let hint = crate::git_target::refusal_hint::of(target);
             let object = refusal

@@ -91,6 +91,7 @@ impl EventWriter {
         let target = match occurrence {
             Occurrence::Published { target, .. }
             | Occurrence::Overwritten { target, .. }
+            | Occurrence::Unobserved { target, .. }
             | Occurrence::Refused { target, .. } => target,
             Occurrence::GivenUp { branch, uid, .. } => {
                 return Some(occurrence_event(occurrence, branch_reference(branch, uid)));

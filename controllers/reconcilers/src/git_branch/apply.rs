@@ -106,7 +106,7 @@ pub(super) async fn drain(
     Ok(())
 }
 
-async fn keep(
+pub(super) async fn keep(
     context: &Context,
     observed: &Observed,
     eligibility: &Eligibility,

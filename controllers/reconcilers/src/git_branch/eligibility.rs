@@ -53,19 +53,8 @@ pub(super) fn eligibility(observed: &Observed) -> Eligibility {
         .as_ref()
         .map(|status| status.conditions.as_slice())
         .unwrap_or_default();
-    match (
-        RepositoryUrl::new(&provider.spec.url),
-        uid(observed.object.as_ref()),
-    ) {
-        (Ok(url), Some(uid)) if conditions::is_ready(published) => {
-            Eligibility::Admitted(Box::new(Candidate {
-                key: observed.key.clone(),
-                uid,
-                created_at: created_at(observed.object.as_ref()),
-                repository: url.id(),
-                branch,
-            }))
-        }
+    match candidate(observed) {
+        Some(candidate) if conditions::is_ready(published) => Eligibility::Admitted(candidate),
         _ => Eligibility::Unready {
             message: format!(
                 "GitProvider {place} is not Ready; {}",
@@ -73,6 +62,17 @@ pub(super) fn eligibility(observed: &Observed) -> Eligibility {
             ),
         },
     }
+}
+
+/// Returns the claim that the GitBranch would make, whether or not it may.
+pub(super) fn candidate(observed: &Observed) -> Option<Box<Candidate>> {
+    Some(Box::new(Candidate {
+        key: observed.key.clone(),
+        uid: uid(observed.object.as_ref())?,
+        created_at: created_at(observed.object.as_ref()),
+        repository: repository(observed)?,
+        branch: BranchName::new(observed.object.spec.branch.as_str()).ok()?,
+    }))
 }
 
 fn refused(reason: Reason, message: String) -> Eligibility {

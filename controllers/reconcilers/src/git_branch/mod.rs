@@ -6,11 +6,13 @@ mod eligibility;
 mod observe;
 pub(crate) mod push_notice;
 mod remote_status;
+mod resume;
 #[cfg(test)]
 mod tests;
 pub(crate) mod watches;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::{GitBranchKey, Millis, Uid};
 use policy::ClaimState;
@@ -33,6 +35,8 @@ pub(crate) struct Memory {
     remote_written_at: Option<Millis>,
     /// The UID of the object that this state belongs to.
     uid: Option<Uid>,
+    /// Whether this process has checked if its predecessor held the branch.
+    is_resumed: bool,
     /// Whether a writer was asked for.
     kept: bool,
     /// Whether an earlier reconcile stopped the writer, so the directory has had time to reflect it.
@@ -55,6 +59,14 @@ impl Kind for GitBranches {
         memory.uid = place::uid(object.as_ref());
         let mut observed = observe::objects(&self.0, place, object);
         let eligibility = eligibility::eligibility(&observed);
+        if !memory.is_resumed {
+            let has_started = resume::resume(&self.0, &mut observed, &eligibility, memory).await?;
+            memory.is_resumed = true;
+            if has_started {
+                // The push session check may be slow, so the other GitBranches start their writers first.
+                return Ok(Next::After(Duration::ZERO));
+            }
+        }
         observed.proof = observe::proof(&self.0, &observed, &eligibility, memory).await?;
         let held_before = self.0.registry.ask(ClaimRequest::Show(key.clone())).await?;
         let question = eligibility::question(&observed, &eligibility, &held_before);

@@ -74,7 +74,9 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     if config.serialize_namespace == Some(false) {
         config.source_namespaces = namespaces(&rules);
     }
+    let missing_uid = || TargetProblem::InvalidConfig(vec!["metadata.uid is missing".to_owned()]);
     Ok(MirrorOrder {
+        uid: uid(observed.subject.object.as_ref()).ok_or_else(missing_uid)?,
         branch: GitBranchKey::from(branch),
         source,
         config,

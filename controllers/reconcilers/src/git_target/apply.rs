@@ -58,6 +58,7 @@ async fn bring_about(
         }
     }
     if let (true, Some(order)) = (decision.ls_remote, &memory.order) {
+        context.fleet.acknowledge_gaps(&observed.key).await?;
         context.fleet.refresh(&order.branch).await?;
         context.fleet.resync(&observed.key, None).await?;
     }

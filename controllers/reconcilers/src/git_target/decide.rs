@@ -10,7 +10,7 @@ use model::{Collection, Millis};
 use policy::{ConditionSet, ReadyGate, SourceGate, Summary, TargetProblem, TargetReadiness};
 
 use super::observe::Observed;
-use super::{admission, coordination, gates, layout};
+use super::{admission, coordination, deletions, gates, layout};
 use crate::convert::{conditions, times};
 use crate::place::is_leaving;
 use crate::settings::Settings;
@@ -141,6 +141,7 @@ fn evaluate(
         set.succeed_with(Reason::Succeeded.as_str(), message);
     }
     coordination::gate(observed, &mut set);
+    deletions::note(observed, &mut set);
     set
 }
 
@@ -215,6 +216,7 @@ fn status(observed: &Observed, set: &ConditionSet) -> GitTargetStatus {
             .and_then(|view| view.retention.as_ref())
             .filter(|_| !suspended)
             .and_then(retention),
+        unobserved_deletions: deletions::status(observed),
         placement: layout::placement(observed, before.placement),
         stale_recipient_files: view
             .and_then(|view| Some(count(view.stale_recipients.as_ref()?.files))),

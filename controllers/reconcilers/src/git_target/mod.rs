@@ -5,6 +5,7 @@ mod apply;
 mod config;
 mod coordination;
 mod decide;
+pub(crate) mod deletions;
 mod encryption;
 mod gates;
 mod layout;

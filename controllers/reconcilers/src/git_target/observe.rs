@@ -43,6 +43,8 @@ pub(super) struct Observed {
     pub(super) branch_view: Option<Arc<BranchView>>,
     /// What the source last published; `None` while none runs.
     pub(super) source_view: Option<Arc<SourceView>>,
+    /// Why the target's checkpoints are not being stored.
+    pub(super) checkpoint_error: Option<String>,
     /// What the fleet was last asked for.
     pub(super) order: Option<MirrorOrder>,
     pub(super) generation: u64,
@@ -109,6 +111,10 @@ pub(super) fn observe(
         sensitivity: context.settings.sensitivity.clone(),
         branch_view: branch.map(|entry| entry.view.now()),
         source_view: source.map(|entry| entry.view.now()),
+        checkpoint_error: memory
+            .uid
+            .as_ref()
+            .and_then(|uid| context.checkpoints.error_of(uid)),
         order: memory.order.clone(),
         generation: memory.generation,
         resynced: memory.resynced.clone(),

@@ -162,6 +162,7 @@ fn new() -> Observed {
         request: None,
         now: NOW,
         subject,
+        checkpoint_error: None,
     }
 }
 

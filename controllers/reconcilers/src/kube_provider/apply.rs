@@ -74,8 +74,12 @@ async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Re
         ),
         Connection::KubeConfig {
             client: Some(client),
+            config,
             ..
-        } => (client, source::Connection::new(client.clone())),
+        } => (
+            client,
+            source::Connection::to_server(client.clone(), kube_access::server(config)),
+        ),
         Connection::KubeConfig { client: None, .. } | Connection::Unusable(_) => return Ok(()),
     };
     let Some(stamp) = observed.connection.stamp() else {

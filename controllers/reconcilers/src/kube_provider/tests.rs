@@ -28,6 +28,7 @@ fn settings(consent: &str) -> Settings {
         attribution: None,
         git_limits: Limits::RECOMMENDED,
         namespace: model::Namespace::new("ops").unwrap(),
+        lease_prefix: model::ObjectName::new("test").expect("because the name is valid"),
         instance: "test".to_owned(),
     }
 }

@@ -233,6 +233,7 @@ fn settings() -> Settings {
         attribution: None,
         git_limits: Limits::RECOMMENDED,
         namespace: model::Namespace::new("ops").expect("because the name is valid"),
+        lease_prefix: model::ObjectName::new("test").expect("because the name is valid"),
         instance: "test".to_owned(),
     }
 }

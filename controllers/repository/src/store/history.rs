@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use gix::ObjectId;
-use model::CommitId;
+use model::{CommitId, Signature};
 
 use super::commit_id;
 use super::objects::{Objects, object_id};
@@ -36,6 +36,27 @@ impl History {
     pub fn contains(&self, id: &CommitId) -> bool {
         self.commits.contains(id)
     }
+}
+
+/// The parents and the committer of a commit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CommitHeader {
+    /// The parents, first parent first. The store may lack them.
+    pub parents: Vec<CommitId>,
+    /// `None` if the header cannot be parsed.
+    pub committer: Option<Signature>,
+}
+
+pub(super) fn header(objects: &Objects, id: &CommitId) -> Result<CommitHeader, StoreError> {
+    Ok(CommitHeader {
+        parents: objects
+            .commit(id)?
+            .parents
+            .iter()
+            .map(|id| commit_id(id))
+            .collect(),
+        committer: objects.committer(&object_id(id)?)?,
+    })
 }
 
 pub(super) fn between(

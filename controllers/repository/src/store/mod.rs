@@ -34,7 +34,7 @@ use crate::snapshot::{self, Snapshots, TreeSnapshot};
 use crate::text;
 
 pub use commit::CommitText;
-pub use history::{History, HistoryEnd};
+pub use history::{CommitHeader, History, HistoryEnd};
 use objects::NewObject;
 pub(crate) use objects::{Derivation, Objects, object_id};
 pub use pack::Pack;
@@ -188,6 +188,14 @@ impl Store {
         limit: usize,
     ) -> Result<History, StoreError> {
         history::between(&self.objects, &self.shallow_file(), tip, base, limit)
+    }
+
+    /// Returns the parents and the committer of a commit.
+    ///
+    /// # Errors
+    /// Fails when the commit is not in the store or the store is damaged.
+    pub fn header(&self, id: &CommitId) -> Result<CommitHeader, StoreError> {
+        history::header(&self.objects, id)
     }
 
     /// Imports a pack, as the receiver of a push does.

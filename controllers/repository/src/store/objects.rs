@@ -171,13 +171,7 @@ impl Objects {
     /// Returns tree and parents of a commit, or `None` when it is not here.
     pub(crate) fn read_commit(&self, id: &ObjectId) -> Result<Option<CommitLinks>, StoreError> {
         let mut buffer = Vec::new();
-        let data = match self.in_memory(id) {
-            Some(NewObject::Commit(bytes)) => Some(&**bytes),
-            Some(NewObject::Blob(_) | NewObject::Tree(..)) | None => {
-                self.find(id, Kind::Commit, &mut buffer)?
-            }
-        };
-        let Some(data) = data else {
+        let Some(data) = self.commit_bytes(id, &mut buffer)? else {
             return Ok(None);
         };
         let mut tokens = CommitRefIter::from_bytes(data, self.hash_kind());
@@ -188,6 +182,32 @@ impl Objects {
             .parent_ids()
             .collect();
         Ok(Some(CommitLinks { tree, parents }))
+    }
+
+    /// Returns the committer of a commit, or `None` when the commit is not here or names none.
+    pub(crate) fn committer(&self, id: &ObjectId) -> Result<Option<model::Signature>, StoreError> {
+        let mut buffer = Vec::new();
+        let data = self.commit_bytes(id, &mut buffer)?;
+        let committer = data.and_then(|data| {
+            CommitRefIter::from_bytes(data, self.hash_kind())
+                .committer()
+                .ok()
+        });
+        Ok(committer
+            .map(|it| model::Signature::cleaned(&it.name.to_string(), &it.email.to_string())))
+    }
+
+    fn commit_bytes<'a>(
+        &'a self,
+        id: &ObjectId,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<Option<&'a [u8]>, StoreError> {
+        match self.in_memory(id) {
+            Some(NewObject::Commit(bytes)) => Ok(Some(&**bytes)),
+            Some(NewObject::Blob(_) | NewObject::Tree(..)) | None => {
+                self.find(id, Kind::Commit, buffer)
+            }
+        }
     }
 
     /// Reads a tree.

@@ -16,6 +16,7 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use kube::Client;
 use model::{KubeProviderKey, Now, ServedType, TargetKey};
+use tokio::sync::watch;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -23,6 +24,8 @@ use tokio_util::sync::CancellationToken;
 use crate::api_error::ApiError;
 use crate::catalog::schemas::{self, Schemas};
 use crate::catalog::{Scan, TypeCatalogView, discovery, informers};
+use crate::checkpoint::{Checkpoints, TrackedWatch};
+use crate::cluster_id;
 use crate::connection::{AuditRoute, Connection};
 use crate::handle::{Command, Inbox};
 use crate::metrics::{Metrics, PlanTrigger, RefreshOutcome};
@@ -64,6 +67,8 @@ pub struct Source {
     pub clock: Clock,
     /// The metrics shared by all sources.
     pub metrics: Metrics,
+    /// The checkpoints shared by all sources.
+    pub checkpoints: Checkpoints,
 }
 
 impl Source {
@@ -86,14 +91,25 @@ enum Event {
 
 /// How a task ended.
 enum Finished {
-    Discovery(Result<(Scan, Schemas), ApiError>, Duration),
+    Discovery(Result<Discovered, ApiError>, Duration),
     Watch(StreamKey, WatchEnd),
     LetGo(StreamKey),
+}
+
+/// The result of a round of discovery.
+struct Discovered {
+    cluster: String,
+    scan: Scan,
+    schemas: Schemas,
 }
 
 struct Actor {
     key: KubeProviderKey,
     client: Client,
+    address: String,
+    /// Identifies the cluster in checkpoints, from the first discovery on.
+    cluster: Option<String>,
+    checkpoints: Checkpoints,
     audit_route: AuditRoute,
     settings: Arc<Settings>,
     publishers: Publishers,
@@ -121,6 +137,9 @@ impl Actor {
             key: source.key,
             api_changes: informers::api_changes(&source.connection),
             api_changed: false,
+            address: source.connection.address().to_owned(),
+            cluster: None,
+            checkpoints: source.checkpoints,
             client: source.connection.0,
             audit_route: source.connection.2,
             state: State::new(&settings),
@@ -151,7 +170,10 @@ impl Actor {
                 }
                 Event::Finished(id, finished) => self.finished(id, finished),
                 Event::Failed(error) => self.failed(&error),
-                Event::StreamsChanged(targets) => self.state.changed.extend(targets),
+                Event::StreamsChanged(targets) => {
+                    self.checkpoints.mark_due();
+                    self.state.changed.extend(targets);
+                }
                 Event::ShutDown => break,
             }
             let changed = std::mem::take(&mut self.state.changed);
@@ -180,9 +202,11 @@ impl Actor {
         match command {
             Command::Declare(declaration) => {
                 let started = Instant::now();
+                let target = declaration.target.clone();
                 if self.state.declare(declaration) {
                     self.refresh_at = Instant::now();
                 }
+                self.plan_checkpoints(&target);
                 if self.state.catalog().is_some() {
                     self.metrics
                         .planned(&self.key, PlanTrigger::Declaration, started.elapsed());
@@ -190,7 +214,19 @@ impl Actor {
             }
             Command::Withdraw(target) => self.state.withdraw(&target),
             Command::Resync(target, collection) => self.state.resync(&target, collection.as_ref()),
+            Command::Cursors(target, reply) => drop(reply.send(self.state.cursors(&target))),
             Command::RefreshDiscovery => self.refresh_at = Instant::now(),
+        }
+    }
+
+    fn plan_checkpoints(&self, key: &TargetKey) {
+        if let (Some(target), Some(catalog)) = (self.state.targets.get(key), self.state.catalog())
+            && let Some(plan) = &target.plan
+        {
+            self.checkpoints
+                .plan(&target.declaration.uid, &plan.collections, |type_id| {
+                    catalog.serves(type_id)
+                });
         }
     }
 
@@ -204,16 +240,23 @@ impl Actor {
         let client = self.client.clone();
         let limit = self.settings.answer_limit;
         let known = Arc::clone(&self.schemas);
+        let (cluster, address) = (self.cluster.clone(), self.address.clone());
+        let discover = async move {
+            let scan = discovery::scan(&client, limit).await?;
+            let cluster = match cluster {
+                Some(known) => known,
+                None => cluster_id::read(&client, &address, limit).await?,
+            };
+            let schemas = schemas::refresh(&client, limit, &scan, &known).await;
+            Ok(Discovered {
+                cluster,
+                scan,
+                schemas,
+            })
+        };
         self.tasks.spawn(async move {
             let started = Instant::now();
-            let answer = match discovery::scan(&client, limit).await {
-                Ok(scan) => {
-                    let schemas = schemas::refresh(&client, limit, &scan, &known).await;
-                    Ok((scan, schemas))
-                }
-                Err(api_error) => Err(api_error),
-            };
-            Finished::Discovery(answer, started.elapsed())
+            Finished::Discovery(discover.await, started.elapsed())
         });
     }
 
@@ -250,14 +293,22 @@ impl Actor {
         self.watches.insert(task.id(), key);
     }
 
-    fn discovered(&mut self, answer: Result<(Scan, Schemas), ApiError>, took: Duration) {
+    fn discovered(&mut self, answer: Result<Discovered, ApiError>, took: Duration) {
         let outcome = match answer {
-            Ok((scan, schemas)) => {
+            Ok(Discovered {
+                cluster,
+                scan,
+                schemas,
+            }) => {
+                self.cluster = Some(cluster);
                 let other_schemas = *self.schemas != schemas;
                 self.schemas = Arc::new(schemas);
                 let started = Instant::now();
                 let other_types = self.state.absorb(scan, (self.clock)().monotonic);
                 if other_types {
+                    for target in self.state.targets.keys() {
+                        self.plan_checkpoints(target);
+                    }
                     self.metrics
                         .planned(&self.key, PlanTrigger::Discovery, started.elapsed());
                 }
@@ -301,34 +352,47 @@ impl Actor {
                     collection,
                 });
             }
-            let Some(sink) = self.state.sink(target) else {
-                continue;
-            };
             for (collection, served) in diff.start {
                 let key = StreamKey {
                     target: target.clone(),
                     collection,
                 };
-                self.start(key, served, Arc::clone(&sink));
+                self.start(key, served);
             }
         }
     }
 
-    fn start(&mut self, key: StreamKey, served: ServedType, sink: Arc<dyn Sink>) {
+    fn start(&mut self, key: StreamKey, served: ServedType) {
+        let (Some(target), Some(cluster)) = (self.state.targets.get(&key.target), &self.cluster)
+        else {
+            return;
+        };
+        let declaration = &target.declaration;
+        let (sink, applier) = (Arc::clone(&declaration.sink), declaration.applier.clone());
         let progress = Progress::new(key.target.clone(), Arc::clone(&self.streams_changed));
         let wildcard_only = self.state.is_wildcard_only(&key);
-        let target = self.state.targets.get(&key.target);
-        let applier = target.and_then(|target| target.declaration.applier.clone());
+        let (cursor, cancel) = (watch::Sender::default(), self.cancel.child_token());
         let stream = Stream {
+            uid: declaration.uid.clone(),
             applier: applier.clone(),
             wildcard_only,
             served: served.clone(),
             sink: Arc::clone(&sink),
             view: progress.reader(),
+            cursor: cursor.subscribe(),
             resync: Arc::default(),
-            cancel: self.cancel.child_token(),
+            stop: cancel.child_token(),
+            cancel,
             stopping: false,
         };
+        let tracked = TrackedWatch {
+            target: key.target.clone(),
+            sink: Arc::clone(&sink),
+            cursor: cursor.subscribe(),
+        };
+        let resume = self
+            .checkpoints
+            .start(&stream.uid, cluster, &key.collection, tracked);
         let watch = CollectionWatch {
             target: key.target.clone(),
             collection: key.collection.clone(),
@@ -347,12 +411,14 @@ impl Actor {
             settings: Arc::clone(&self.settings),
             clock: Arc::clone(&self.clock),
             progress,
+            cursor,
             resync: Arc::clone(&stream.resync),
+            stop: stream.stop.clone(),
             cancel: stream.cancel.clone(),
         };
         let ends_as = key.clone();
         let task = self.tasks.spawn(async move {
-            let end = watch.run().await;
+            let end = watch.run(resume).await;
             Finished::Watch(ends_as, end)
         });
         self.watches.insert(task.id(), key.clone());

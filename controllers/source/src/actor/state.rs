@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use board::{ApiHealth, RuleResolution, StreamState, StreamView};
-use model::{Collection, Millis, ServedType, TargetKey};
+use model::{Collection, Millis, ServedType, TargetKey, Uid};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -16,6 +16,7 @@ use crate::metrics::CatalogState;
 use crate::plan::{self, PlanDiff, WatchPlan};
 use crate::settings::Settings;
 use crate::sink::Sink;
+use crate::watch::cursor::Cursor;
 use crate::watch::run::WatchEnd;
 
 /// One watch: a collection for a target.
@@ -27,14 +28,27 @@ pub(super) struct StreamKey {
 
 /// A watch that is running or stopping.
 pub(super) struct Stream {
+    /// The UID of its target.
+    pub(super) uid: Uid,
     pub(super) served: ServedType,
     pub(super) wildcard_only: bool,
     pub(super) applier: Option<model::Applier>,
     pub(super) sink: Arc<dyn Sink>,
     pub(super) view: watch::Receiver<StreamView>,
+    pub(super) cursor: watch::Receiver<Cursor>,
     pub(super) resync: Arc<Notify>,
+    pub(super) stop: CancellationToken,
     pub(super) cancel: CancellationToken,
     pub(super) stopping: bool,
+}
+
+impl Stream {
+    /// Returns whether the watch delivers to the current branch of the target.
+    fn feeds(&self, target: Option<&Target>) -> bool {
+        target.is_some_and(|target| {
+            Arc::ptr_eq(&target.declaration.sink, &self.sink) && target.declaration.uid == self.uid
+        })
+    }
 }
 
 /// A target as declared, and what follows from it.
@@ -132,6 +146,11 @@ impl State {
         }
     }
 
+    pub(super) fn cursors(&self, target: &TargetKey) -> Vec<watch::Receiver<Cursor>> {
+        let streams = self.streams.get(target).into_iter().flatten();
+        streams.map(|(_, stream)| stream.cursor.clone()).collect()
+    }
+
     /// Records a discovery result. Returns whether the types changed.
     pub(super) fn absorb(&mut self, scan: Scan, now: Millis) -> bool {
         self.failures = 0;
@@ -216,13 +235,11 @@ impl State {
         for (collection, stream) in self.streams.get(key).into_iter().flatten() {
             let collection = collection.clone();
             let wildcard_only = plan.is_some_and(|plan| plan.wildcard_only.contains(&collection));
-            let directed = target.is_some_and(|target| {
-                Arc::ptr_eq(&target.declaration.sink, &stream.sink)
-                    && target.declaration.applier == stream.applier
-            });
-            if stream.stopping {
+            let directed = stream.feeds(target)
+                && target.is_some_and(|target| target.declaration.applier == stream.applier);
+            if stream.stopping && (stream.cancel.is_cancelled() || stream.feeds(target)) {
                 stopping.insert(collection);
-            } else if directed && stream.wildcard_only == wildcard_only {
+            } else if !stream.stopping && directed && stream.wildcard_only == wildcard_only {
                 running.insert(collection, stream.served.clone());
             } else {
                 misdirected.insert(collection);
@@ -243,21 +260,20 @@ impl State {
         plan.is_some_and(|plan| plan.wildcard_only.contains(&key.collection))
     }
 
-    pub(super) fn sink(&self, target: &TargetKey) -> Option<Arc<dyn Sink>> {
-        let target = self.targets.get(target)?;
-        Some(Arc::clone(&target.declaration.sink))
-    }
-
     pub(super) fn started(&mut self, key: StreamKey, stream: Stream) {
         let streams = self.streams.entry(key.target).or_default();
         streams.insert(key.collection, stream);
     }
 
+    /// Stops a watch. While its target stays on the same branch, it first delivers what it has read.
     pub(super) fn stop(&mut self, key: &StreamKey) {
         let streams = self.streams.get_mut(&key.target);
         if let Some(stream) = streams.and_then(|streams| streams.get_mut(&key.collection)) {
             stream.stopping = true;
-            stream.cancel.cancel();
+            stream.stop.cancel();
+            if !stream.feeds(self.targets.get(&key.target)) {
+                stream.cancel.cancel();
+            }
         }
     }
 

@@ -58,6 +58,11 @@ impl Catalog {
         versions.or_default().push(version);
     }
 
+    /// Returns whether the cluster serves the type.
+    pub(crate) fn serves(&self, type_id: &TypeId) -> bool {
+        self.types.contains_key(type_id)
+    }
+
     /// Records a type whose kind or scope is unknown.
     pub(crate) fn insert_obstructed(&mut self, type_id: TypeId, obstacles: Vec<Obstacle>) {
         self.obstructed.insert(type_id, obstacles);

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt, TryStreamExt, stream};
 use kube::Client;
 use model::TypeId;
 use serde_json::{Map, Value};
@@ -41,6 +42,9 @@ const BUILT_IN: [&str; 23] = [
     "storage.k8s.io",
     "storagemigration.k8s.io",
 ];
+
+/// The first watches wait for the schemas while the history since their checkpoints expires.
+const MAX_CONCURRENT_READS: usize = 4;
 
 /// The schema of a custom kind in one version, without descriptions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,7 +101,7 @@ async fn read(
     known: &Schemas,
 ) -> Result<Schemas, ApiError> {
     let index = get(client, answer_limit, "/openapi/v3").await?;
-    let mut schemas = Schemas::default();
+    let mut reads = Vec::new();
     for of in custom {
         let path = format!("apis/{}/{}", of.group, of.version);
         let address = index.get("paths").and_then(|paths| paths.get(&path));
@@ -105,13 +109,18 @@ async fn read(
         let Some(address) = address.and_then(Value::as_str) else {
             continue;
         };
-        let document = match known.documents.get(address) {
-            Some(document) => Arc::clone(document),
-            None => Arc::new(kinds(of, &get(client, answer_limit, address).await?)),
-        };
-        schemas.documents.insert(address.to_owned(), document);
+        reads.push(async move {
+            let document = match known.documents.get(address) {
+                Some(document) => Arc::clone(document),
+                None => Arc::new(kinds(of, &get(client, answer_limit, address).await?)),
+            };
+            Ok::<_, ApiError>((address.to_owned(), document))
+        });
     }
-    Ok(schemas)
+    let documents = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS);
+    Ok(Schemas {
+        documents: documents.try_collect().await?,
+    })
 }
 
 async fn get(client: &Client, answer_limit: Duration, address: &str) -> Result<Value, ApiError> {

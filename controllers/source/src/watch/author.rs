@@ -12,6 +12,7 @@ use futures::{FutureExt, StreamExt};
 use model::{Author, Delivery, Millis, ResourceId};
 use tokio_util::sync::CancellationToken;
 
+use super::cursor::Ticket;
 use super::session::WatchEvent;
 
 /// Bytes of held changes at which a watch stops reading.
@@ -69,7 +70,7 @@ impl AuthorResolver {
     }
 }
 
-type Lookup = BoxFuture<'static, Delivery>;
+type Lookup = BoxFuture<'static, (Delivery, Ticket)>;
 
 /// The changes of one watch that wait for their author.
 #[derive(Default)]
@@ -83,11 +84,16 @@ pub(super) struct Held {
 
 impl Held {
     /// Holds a delivery until `author` answers.
-    pub(super) fn push(&mut self, delivery: Delivery, author: BoxFuture<'static, Author>) {
+    pub(super) fn push(
+        &mut self,
+        delivery: Delivery,
+        ticket: Ticket,
+        author: BoxFuture<'static, Author>,
+    ) {
         self.bytes += delivery.size() + BYTES_PER_CHANGE;
         let queue = self.later.entry(delivery.object_id().clone());
         let lookup = author
-            .map(move |author| Delivery { author, ..delivery })
+            .map(move |author| (Delivery { author, ..delivery }, ticket))
             .boxed();
         match queue {
             Entry::Occupied(mut queue) => queue.get_mut().push_back(lookup),
@@ -99,10 +105,10 @@ impl Held {
     }
 
     /// Returns the next change whose author is settled, or `None` when none is waiting. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Option<Delivery> {
-        let delivery = self.first.next().await?;
+    pub(super) async fn next(&mut self) -> Option<(Delivery, Ticket)> {
+        let (delivery, ticket) = self.first.next().await?;
         self.bytes -= delivery.size() + BYTES_PER_CHANGE;
-        Some(delivery)
+        Some((delivery, ticket))
     }
 
     /// Lets the object's next change follow, once the sink has the one before. Without that one, the next author

@@ -16,6 +16,8 @@ use crate::settings::Settings;
 
 /// How many objects one page of a list holds.
 const PAGE_SIZE: u32 = 500;
+/// How long the server keeps a history stream open. It sends a bookmark two seconds before the end.
+pub(super) const HISTORY_SECONDS: u32 = 3;
 
 /// The events of one connection, in order; an error is the last item.
 pub(crate) type EventStream = BoxStream<'static, Result<WatchEvent, ApiError>>;
@@ -24,6 +26,9 @@ pub(crate) type EventStream = BoxStream<'static, Result<WatchEvent, ApiError>>;
 pub(crate) trait CollectionApi: Send + Sync + 'static {
     /// Opens a stream.
     fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>>;
+
+    /// Opens a stream of the events after a resourceVersion that lasts [`HISTORY_SECONDS`].
+    fn history(&self, after: u64) -> BoxFuture<'_, Result<EventStream, ApiError>>;
 
     /// Reads one page of the collection. Only used after a streaming list has failed.
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>>;
@@ -67,7 +72,7 @@ impl KubeCollection {
         }
     }
 
-    async fn open(&self, opening: Opening) -> Result<EventStream, ApiError> {
+    async fn open(&self, opening: Opening, seconds: u32) -> Result<EventStream, ApiError> {
         let (initial_events, from) = match opening {
             Opening::Replay => (true, String::new()),
             Opening::Resume { resource_version } => (false, resource_version),
@@ -75,7 +80,7 @@ impl KubeCollection {
         let parameters = WatchParams {
             label_selector: self.selector.clone(),
             field_selector: None,
-            timeout: Some(self.session_seconds),
+            timeout: Some(seconds),
             bookmarks: true,
             send_initial_events: initial_events,
         };
@@ -125,7 +130,12 @@ impl KubeCollection {
 
 impl CollectionApi for KubeCollection {
     fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>> {
-        Box::pin(self.open(opening))
+        Box::pin(self.open(opening, self.session_seconds))
+    }
+
+    fn history(&self, after: u64) -> BoxFuture<'_, Result<EventStream, ApiError>> {
+        let resource_version = after.to_string();
+        Box::pin(self.open(Opening::Resume { resource_version }, HISTORY_SECONDS))
     }
 
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>> {

@@ -1,6 +1,7 @@
 //! The last delivered state of each object in a collection.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use model::{DesiredObject, ObjectDigest, ResourceId, Uid};
@@ -72,6 +73,53 @@ impl Memory {
             Some(Known::RemovedObject { uid: known }) => known.as_ref() == uid,
             Some(Known::Present { .. }) | None => false,
         }
+    }
+
+    /// Returns whether the object is known and not being deleted.
+    pub(super) fn contains(&self, id: &ResourceId) -> bool {
+        matches!(self.0.get(id), Some(Known::Present { .. }))
+    }
+
+    /// Returns whether both have the object in the same state, or neither has it.
+    ///
+    /// Where whole states are kept, the resourceVersion counts too: an applier may have reverted an edit in between.
+    pub(super) fn agrees_with(&self, other: &Self, id: &ResourceId) -> bool {
+        fn state<'a>(
+            memory: &'a Memory,
+            id: &ResourceId,
+        ) -> Option<(Option<&'a Uid>, ObjectDigest, Option<&'a str>)> {
+            match memory.0.get(id)? {
+                Known::Present {
+                    uid,
+                    digest,
+                    object,
+                } => Some((
+                    uid.as_ref(),
+                    *digest,
+                    object.as_deref().map(DesiredObject::resource_version),
+                )),
+                Known::RemovedObject { .. } => None,
+            }
+        }
+        state(self, id) == state(other, id)
+    }
+
+    /// Returns the objects on which the two do not agree.
+    pub(super) fn differences(&self, other: &Self) -> BTreeSet<ResourceId> {
+        let all = self.0.keys().chain(other.0.keys());
+        all.filter(|id| !self.agrees_with(other, id))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns a digest of which objects exist. Another build may compute another one, which only costs a request.
+    pub(super) fn digest(&self) -> u64 {
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let hashes = self.0.iter().filter_map(|(id, known)| match known {
+            Known::Present { uid, .. } => Some(hasher.hash_one((id, uid))),
+            Known::RemovedObject { .. } => None,
+        });
+        hashes.fold(0, u64::wrapping_add)
     }
 
     /// Remembers what was accepted; `None` forgets the object.

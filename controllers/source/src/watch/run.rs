@@ -4,35 +4,31 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use attribution::Query;
 use board::StreamState;
+use futures::StreamExt;
 use futures::future::BoxFuture;
-use futures::stream::FuturesOrdered;
-use futures::{FutureExt, StreamExt};
-use model::{Author, Change, Collection, Delivery, ServedType, Snapshot, TargetKey};
-use tokio::sync::Notify;
+use model::{Collection, ServedType, TargetKey};
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::author::{AuthorResolver, Held};
+use super::author::AuthorResolver;
 use super::connection::{CollectionApi, EventStream};
+use super::cursor::Cursor;
+use super::deliver::Delivering;
 use super::initial_events;
 use super::pace;
 use super::progress::Progress;
-use super::replay::ObjectSet;
-use super::session::{Opening, Receipt, Session, Skip, Step, WatchEvent};
+use super::session::{Opening, Session, Skip, Step, WatchEvent};
 use crate::actor::Clock;
 use crate::api_error::{ApiError, ApiErrorKind};
+use crate::checkpoint::ResumePoint;
 use crate::metrics::{EventOutcome, Recovery, SessionEnd, WatchMetrics};
 use crate::settings::Settings;
-use crate::sink::{Handover, Sink};
+use crate::sink::Sink;
 
-/// How often a blocked watch checks whether the branch has paused intake.
-const INTAKE_CHECK: Duration = Duration::from_millis(250);
-/// How many changes of one watch may wait to be accepted. A disk is synced once for all of them.
-const MAX_IN_FLIGHT: usize = 64;
 /// How much longer than agreed a connection may stay silent before it is taken for dead.
-const SILENCE_MARGIN: Duration = Duration::from_secs(15);
+pub(super) const SILENCE_MARGIN: Duration = Duration::from_secs(15);
 /// A warning is logged at the third failure in a row, and at every tenth after it.
 const WARN_AT_FAILURE: u32 = 3;
 
@@ -52,8 +48,12 @@ pub(crate) struct CollectionWatch<A> {
     pub(crate) clock: Clock,
     pub(crate) metrics: WatchMetrics,
     pub(crate) progress: Progress,
+    pub(crate) cursor: watch::Sender<Cursor>,
     /// Signals a resync request. Checked only when no event is ready.
     pub(crate) resync: Arc<Notify>,
+    /// Ends the watch once everything that it has read is accepted.
+    pub(crate) stop: CancellationToken,
+    /// Ends the watch at once. Its checkpoint stays behind the deletions that this drops. Implies `stop`.
     pub(crate) cancel: CancellationToken,
 }
 
@@ -68,7 +68,7 @@ pub(crate) enum WatchEnd {
 
 /// Why one connection ended.
 #[derive(Debug)]
-enum Ended {
+pub(super) enum Ended {
     ForGood(WatchEnd),
     /// The server ended the stream, or the connection broke.
     Closed,
@@ -91,15 +91,7 @@ enum Observation {
 }
 
 /// Ends the connection when it is an error, and goes on when it is not.
-type Flow<T = ()> = Result<T, Ended>;
-
-/// The session, and what it delivered that is not accepted yet.
-struct Delivering {
-    session: Session,
-    on_their_way: FuturesOrdered<BoxFuture<'static, Handover>>,
-    /// Changes that wait for their author. The session counts them as delivered, so the cursor stays behind them.
-    held: Held,
-}
+pub(super) type Flow<T = ()> = Result<T, Ended>;
 
 /// The reconnection state of a watch, which its session does not track.
 #[derive(Debug)]
@@ -118,14 +110,17 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// Watches until cancelled or until its branch is gone.
     ///
     /// An idle watch costs the size of this future, so steps that hold an event or a change are boxed.
-    pub(crate) async fn run(&self) -> WatchEnd {
-        let mut handing = Delivering {
-            session: Session::new(Arc::clone(&self.served))
-                .wildcard_only(self.wildcard_only)
-                .shared_with(self.applier.clone()),
-            on_their_way: FuturesOrdered::new(),
-            held: Held::default(),
-        };
+    pub(crate) async fn run(&self, resume: Vec<ResumePoint>) -> WatchEnd {
+        let session = Session::new(Arc::clone(&self.served))
+            .wildcard_only(self.wildcard_only)
+            .shared_with(self.applier.clone());
+        let mut handing = Delivering::new(session, resume);
+        let end = self.reconnect(&mut handing).await;
+        self.publish_last_cursor(&handing);
+        end
+    }
+
+    async fn reconnect(&self, handing: &mut Delivering) -> WatchEnd {
         let mut course = Position {
             observation: Observation::InitialEvents,
             recovery: Recovery::Replay,
@@ -136,16 +131,15 @@ impl<A: CollectionApi> CollectionWatch<A> {
         loop {
             let opened_at = Instant::now();
             let opening = handing.session.opening();
-            let Err(mut ended) = self.attend(&mut handing, &mut course).await;
+            let Err(mut ended) = self.attend(handing, &mut course).await;
             // Where the next stream begins depends on what is accepted.
-            if let Err(end) = Box::pin(self.all_accepted(&mut handing)).await {
+            if let Err(end) = Box::pin(self.all_accepted(handing)).await {
                 ended = end;
             }
-            let session = &mut handing.session;
             let lasted = opened_at.elapsed();
             course.attempt += 1;
             course.recovery = Recovery::Replay;
-            let wait = match self.settle(session, &mut course, ended, &opening, lasted) {
+            let wait = match self.settle(handing, &mut course, ended, &opening, lasted) {
                 Ok(wait) => wait,
                 Err(end) => return end,
             };
@@ -158,16 +152,16 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// Handles the end of a connection and returns the delay before the next one.
     fn settle(
         &self,
-        session: &mut Session,
+        handing: &mut Delivering,
         course: &mut Position,
         ended: Ended,
         opening: &Opening,
         lasted: Duration,
     ) -> Result<Duration, WatchEnd> {
+        let session = &mut handing.session;
         let jitter = pace::jitter((&self.target, &self.collection), course.attempt);
         let delay = self.settings.reconnect_delay;
         let resumed = *opening != Opening::Replay;
-        let followed_outage = course.failures > 0;
         let was_healthy = course
             .connected_at
             .take()
@@ -184,18 +178,12 @@ impl<A: CollectionApi> CollectionWatch<A> {
             Ended::Closed => {
                 self.metrics.session_ended(SessionEnd::Closed);
                 session.disconnected();
-                // A watch cache that is behind the cursor, as after a restore of etcd, reports no error. It
-                // sends nothing, not even bookmarks.
-                let was_silent =
-                    session.opening() == *opening && lasted >= self.settings.session_limit / 2;
-                if followed_outage && was_silent {
-                    session.restart();
-                }
                 Ok(pace::after_close(delay, jitter, lasted))
             }
             Ended::ResyncWanted => {
                 self.metrics.session_ended(SessionEnd::Stopped);
                 session.restart();
+                handing.is_verifying = false;
                 course.recovery = Recovery::TypeReconcile;
                 Ok(Duration::ZERO)
             }
@@ -231,6 +219,12 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     course.failures = course.failures.saturating_add(1);
                     self.report_failure(&api_error, course.failures, was_healthy);
                     session.disconnected();
+                    // The server may come back from a backup, where the cursor means something else, before the next
+                    // attempt. One that only sheds load is spared the list.
+                    if next != Opening::Replay && api_error.retry_after.is_none() {
+                        session.restart();
+                        handing.is_verifying = true;
+                    }
                     pace::after_error(
                         pace::backoff(delay, course.failures),
                         jitter,
@@ -259,10 +253,10 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
     }
 
-    async fn wait(&self, time: Duration) -> Flow {
+    pub(super) async fn wait(&self, time: Duration) -> Flow {
         tokio::select! {
             biased;
-            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
+            () = self.stop.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
             () = tokio::time::sleep(time) => Ok(()),
         }
     }
@@ -296,8 +290,9 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
             Opening::Resume { .. } => self.progress.streaming(),
         }
+        let silence = self.settings.session_limit + SILENCE_MARGIN;
         loop {
-            let event = self.next(&mut stream, handing).await?;
+            let event = self.next(&mut stream, handing, silence).await?;
             let began = Instant::now();
             Box::pin(self.handle(handing, event, started)).await?;
             self.metrics.handled(began.elapsed());
@@ -327,10 +322,10 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Waits for the first byte of an answer.
-    async fn answer<T>(&self, call: BoxFuture<'_, Result<T, ApiError>>) -> Flow<T> {
+    pub(super) async fn answer<T>(&self, call: BoxFuture<'_, Result<T, ApiError>>) -> Flow<T> {
         tokio::select! {
             biased;
-            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
+            () = self.stop.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
             answer = tokio::time::timeout(self.settings.answer_limit, call) => match answer {
                 Ok(answer) => Ok(answer?),
                 Err(_) => Err(ApiError::unavailable("the API server did not answer in time").into()),
@@ -338,17 +333,19 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
     }
 
-    /// Reads the next event. Buffered events take priority over a resync, which would otherwise lose observed removals.
-    async fn next(&self, stream: &mut EventStream, handing: &mut Delivering) -> Flow<WatchEvent> {
-        let silence = self.settings.session_limit + SILENCE_MARGIN;
+    /// Reads the next event, and delivers earlier ones meanwhile.
+    pub(super) async fn next(
+        &self,
+        stream: &mut EventStream,
+        handing: &mut Delivering,
+        silence: Duration,
+    ) -> Flow<WatchEvent> {
         loop {
             tokio::select! {
                 biased;
-                () = self.cancel.cancelled() => return Err(Ended::ForGood(WatchEnd::Stopped)),
-                Some(handed) = handing.on_their_way.next() => {
-                    self.conclude(&mut handing.session, handed)?;
-                }
-                Some(delivery) = handing.held.next() => Box::pin(self.send(handing, delivery)).await?,
+                () = self.stop.cancelled() => return Err(Ended::ForGood(WatchEnd::Stopped)),
+                Some(handed) = handing.in_flight.next() => self.conclude(handing, handed)?,
+                Some(held) = handing.held.next() => Box::pin(self.send(handing, held)).await?,
                 event = tokio::time::timeout(silence, stream.next()) => return match event {
                     Ok(Some(event)) => Ok(event?),
                     Ok(None) => Err(Ended::Closed),
@@ -360,190 +357,54 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     async fn handle(&self, handing: &mut Delivering, event: WatchEvent, started: Instant) -> Flow {
-        let has_selector = !self.collection.selector.selects_all();
-        let query = self.author.query(&event, has_selector, (self.clock)().wall);
+        let Some(Step::Snapshot {
+            set,
+            resource_version,
+            receipt,
+        }) = self.handle_live(handing, event).await?
+        else {
+            return Ok(());
+        };
+        let history = Box::pin(self.read_history(handing, &receipt, &resource_version)).await?;
+        self.deliver_snapshot(handing, set, resource_version, receipt, history)
+            .await?;
+        self.metrics.replayed(started.elapsed());
+        while let Some((change, receipt)) = handing.session.next_deferred() {
+            self.deliver_received(handing, change, None, receipt)
+                .await?;
+        }
+        self.publish_cursor(handing);
+        Ok(())
+    }
+
+    /// Feeds the session an event and delivers its change. Returns the step if it is a snapshot.
+    pub(super) async fn handle_live(
+        &self,
+        handing: &mut Delivering,
+        event: WatchEvent,
+    ) -> Flow<Option<Step>> {
+        let query = self.query(&event);
         match handing.session.on_event(event) {
             Step::Collected { received } => self.progress.replaying(received),
             Step::Skipped(skip) => {
                 self.metrics.event(outcome(skip));
                 self.metrics
                     .ownership_conflicts(u64::from(skip == Skip::OtherApplier));
+                self.publish_cursor(handing);
             }
-            Step::Deliver(change, receipt) => self.deliver(handing, change, query, receipt).await?,
-            Step::Snapshot {
-                set,
-                resource_version,
-                receipt,
-            } => {
-                self.deliver_snapshot(&mut handing.session, set, resource_version, receipt)
+            Step::Deliver(change, receipt) => {
+                self.deliver_received(handing, change, query, receipt)
                     .await?;
-                self.metrics.replayed(started.elapsed());
-                while let Some((change, receipt)) = handing.session.next_deferred() {
-                    self.deliver(handing, change, None, receipt).await?;
-                }
             }
+            snapshot @ Step::Snapshot { .. } => return Ok(Some(snapshot)),
         }
-        Ok(())
+        Ok(None)
     }
 
-    /// Passes a change on, at once or when its author is known. Waits only while too much is held or on its way.
-    async fn deliver(
-        &self,
-        handing: &mut Delivering,
-        change: Change,
-        query: Option<Query>,
-        receipt: Receipt,
-    ) -> Flow {
-        let delivery = Delivery {
-            target: self.target.clone(),
-            collection: self.collection.clone(),
-            change,
-            author: Author::Operator,
-            writer: receipt.writer(),
-        };
-        // The applier's writes are not committed, so they wait for no audit event.
-        let query = query.filter(|_| delivery.writer != model::Writer::Applier);
-        handing.session.handed_over(receipt);
-        let Some(author) = self.author.look_up(query, &self.cancel) else {
-            return self.send(handing, delivery).await;
-        };
-        handing.held.push(delivery, author);
-        while handing.held.is_full() {
-            self.advance(handing).await?;
-        }
-        Ok(())
-    }
-
-    /// Hands a change to the sink, and returns before it is accepted unless too many are on their way.
-    async fn send(&self, handing: &mut Delivering, delivery: Delivery) -> Flow {
-        let id = delivery.object_id().clone();
-        let acceptance = self.hand_over(self.sink.enqueue(delivery)).await?;
-        handing.held.released(&id);
-        handing.on_their_way.push_back(acceptance.0);
-        if handing.on_their_way.len() >= MAX_IN_FLIGHT {
-            self.oldest_accepted(handing).await?;
-        }
-        Ok(())
-    }
-
-    /// Waits until everything that was held or delivered is accepted.
-    async fn all_accepted(&self, handing: &mut Delivering) -> Flow {
-        while !handing.on_their_way.is_empty() || !handing.held.is_empty() {
-            if let Err(ended) = self.advance(handing).await {
-                self.flush(&mut handing.held);
-                return Err(ended);
-            }
-        }
-        Ok(())
-    }
-
-    /// Waits until one change is accepted or gets its author.
-    async fn advance(&self, handing: &mut Delivering) -> Flow {
-        tokio::select! {
-            biased;
-            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
-            Some(handed) = handing.on_their_way.next() => self.conclude(&mut handing.session, handed),
-            Some(delivery) = handing.held.next() => self.send(handing, delivery).await,
-        }
-    }
-
-    /// Gives the sink as much of what is held as it takes without waiting; a later snapshot would not repeat an
-    /// observed removal. Waiting could put a change behind the snapshot of the watch that replaces this one.
-    fn flush(&self, held: &mut Held) {
-        let all = async {
-            while let Some(delivery) = held.next().await {
-                let id = delivery.object_id().clone();
-                drop(self.sink.enqueue(delivery).await);
-                held.released(&id);
-            }
-        };
-        tokio::task::unconstrained(all).now_or_never();
-    }
-
-    async fn oldest_accepted(&self, handing: &mut Delivering) -> Flow {
-        tokio::select! {
-            biased;
-            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
-            Some(handed) = handing.on_their_way.next() => {
-                self.conclude(&mut handing.session, handed)
-            }
-            else => Ok(()),
-        }
-    }
-
-    fn conclude(&self, session: &mut Session, handed: Handover) -> Flow {
-        self.check(handed)?;
-        session.accepted_one();
-        self.metrics.event(EventOutcome::Routed);
-        Ok(())
-    }
-
-    async fn deliver_snapshot(
-        &self,
-        session: &mut Session,
-        set: ObjectSet,
-        resource_version: String,
-        receipt: Receipt,
-    ) -> Flow {
-        if let Some(count) = set.left_out.get("cluster_generated") {
-            tracing::info!(
-                git_target = %self.target, collection = %self.collection, count,
-                "left out cluster-generated objects"
-            );
-        }
-        if let Some(count) = set.left_out.get("other_applier") {
-            tracing::info!(
-                git_target = %self.target, collection = %self.collection, count,
-                "left out objects that belong to another applier"
-            );
-            self.metrics.ownership_conflicts(*count);
-        }
-        let left_out = set.left_out;
-        let snapshot = Snapshot {
-            target: self.target.clone(),
-            collection: self.collection.clone(),
-            served: Arc::clone(&self.served),
-            objects: set.objects,
-            protected: set.protected,
-            resource_version,
-        };
-        let handed = self.hand_over(self.sink.snapshot(snapshot)).await?;
-        self.check(handed)?;
-        session.accepted(receipt);
-        self.progress.snapshot(left_out);
-        self.progress.streaming();
-        Ok(())
-    }
-
-    /// Waits until the sink has taken something, and shows when it takes nothing at all.
-    async fn hand_over<T>(&self, mut handover: BoxFuture<'_, T>) -> Flow<T> {
-        let before = self.progress.state();
-        let mut check = tokio::time::interval(INTAKE_CHECK);
-        let handed = loop {
-            tokio::select! {
-                biased;
-                () = self.cancel.cancelled() => {
-                    self.metrics.event(EventOutcome::Shutdown);
-                    return Err(Ended::ForGood(WatchEnd::Stopped));
-                }
-                handed = &mut handover => break handed,
-                _ = check.tick() => if self.sink.intake_paused() {
-                    self.progress.paused((self.clock)().wall);
-                },
-            }
-        };
-        self.progress.set(before);
-        Ok(handed)
-    }
-
-    fn check(&self, handed: Handover) -> Flow {
-        match handed {
-            Handover::Accepted => Ok(()),
-            Handover::Closed => {
-                self.metrics.event(EventOutcome::RouteFailed);
-                Err(Ended::ForGood(WatchEnd::BranchGone))
-            }
-        }
+    /// Takes from an event what is needed to find its author.
+    pub(super) fn query(&self, event: &WatchEvent) -> Option<attribution::Query> {
+        let has_selector = !self.collection.selector.selects_all();
+        self.author.query(event, has_selector, (self.clock)().wall)
     }
 }
 

@@ -1,3 +1,5 @@
+mod history;
+
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -19,10 +21,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::author::AuthorResolver;
 use super::connection::{CollectionApi, EventStream, Page};
+use super::cursor::Cursor;
 use super::progress::Progress;
 use super::run::{CollectionWatch, WatchEnd};
 use super::session::{Opening, WatchEvent};
 use crate::api_error::ApiError;
+use crate::checkpoint::ResumePoint;
 use crate::metrics::Metrics;
 use crate::settings::Settings;
 use crate::sink::{Acceptance, Handover, Sink};
@@ -37,10 +41,10 @@ enum Answer {
     Breaking(Vec<WatchEvent>, ApiError),
     /// An error instead of a stream.
     ApiError(ApiError),
-    /// A stream without events that the server ends at its timeout.
-    SilentSession,
     /// A page of a list.
     Page(Page),
+    /// The events of a history request. Without this answer, the history is gone.
+    History(Vec<WatchEvent>),
 }
 
 /// An API server that answers by the script and notes what it is asked. Behind the script it is silent.
@@ -76,12 +80,27 @@ impl CollectionApi for Script {
                 Ok(events(script).chain(end).boxed())
             }
             Some(Answer::ApiError(api_error)) => Err(api_error),
-            Some(Answer::SilentSession) => {
-                let timeout = tokio::time::sleep(Duration::from_secs(280));
-                Ok(stream::pending().take_until(timeout).boxed())
-            }
-            Some(Answer::Page(_)) => panic!("a page for a watch"),
+            Some(Answer::Page(_) | Answer::History(_)) => panic!("not an answer for a watch"),
             None => return future::pending().boxed(),
+        };
+        future::ready(answer).boxed()
+    }
+
+    fn history(&self, after: u64) -> BoxFuture<'_, Result<EventStream, ApiError>> {
+        self.requests
+            .lock()
+            .unwrap()
+            .push(format!("history {after}"));
+        let mut answers = self.answers.lock().unwrap();
+        let answer = match answers.pop_front_if(|it| matches!(it, Answer::History(_))) {
+            Some(Answer::History(events)) => {
+                let timeout =
+                    stream::pending().take_until(tokio::time::sleep(Duration::from_secs(3)));
+                Ok(stream::iter(events.into_iter().map(Ok))
+                    .chain(timeout)
+                    .boxed())
+            }
+            _ => Err(api_error(410, "")),
         };
         future::ready(answer).boxed()
     }
@@ -90,7 +109,8 @@ impl CollectionApi for Script {
         let answer = match self.next(format!("list {}", after.unwrap_or_default())) {
             Some(Answer::Page(page)) => Ok(page),
             Some(Answer::ApiError(api_error)) => Err(api_error),
-            _ => panic!("no page for a list"),
+            Some(_) => panic!("no page for a list"),
+            None => return future::pending().boxed(),
         };
         future::ready(answer).boxed()
     }
@@ -124,6 +144,9 @@ impl Sink for Branch {
         let id = delivery.object_id().name.to_string();
         let what = match &delivery.change {
             Change::Upsert { operation, .. } => format!("{} {id}", operation.as_str()),
+            Change::Remove { .. } if delivery.recovered.is_some() => {
+                format!("recovered DELETE {id}")
+            }
             Change::Remove { .. } => format!("DELETE {id}"),
         };
         let what = match &delivery.author {
@@ -157,7 +180,8 @@ impl Sink for Branch {
             .map(|object| object.id().name.to_string())
             .collect();
         let version = snapshot.resource_version;
-        self.take(format!("snapshot [{}] at {version}", names.join(" ")))
+        let gap = snapshot.gap.map_or("", |_| " after a gap");
+        self.take(format!("snapshot [{}] at {version}{gap}", names.join(" ")))
             .boxed()
     }
 
@@ -176,7 +200,9 @@ struct Bench {
     branch: Arc<Branch>,
     told: mpsc::UnboundedReceiver<String>,
     view: watch::Receiver<StreamView>,
+    cursor: watch::Receiver<Cursor>,
     resync: Arc<Notify>,
+    stop: CancellationToken,
     cancel: CancellationToken,
     registry: prometheus::Registry,
     watch: JoinSet<WatchEnd>,
@@ -190,6 +216,14 @@ impl Bench {
     fn attributed(
         answers: impl IntoIterator<Item = Answer>,
         resolver: Option<&attribution::Resolver>,
+    ) -> Self {
+        Self::resumed(answers, resolver, Vec::new())
+    }
+
+    fn resumed(
+        answers: impl IntoIterator<Item = Answer>,
+        resolver: Option<&attribution::Resolver>,
+        resume: Vec<ResumePoint>,
     ) -> Self {
         let api = Script::default();
         api.answers.lock().unwrap().extend(answers);
@@ -219,6 +253,8 @@ impl Bench {
         let view = progress.reader();
         let resync = Arc::new(Notify::new());
         let cancel = CancellationToken::new();
+        let stop = cancel.child_token();
+        let (position, cursor) = watch::channel(Cursor::default());
         let watch = CollectionWatch {
             metrics: metrics.watch(&target, &served),
             target,
@@ -242,16 +278,20 @@ impl Bench {
             }),
             progress,
             resync: Arc::clone(&resync),
+            cursor: position,
+            stop: stop.clone(),
             cancel: cancel.clone(),
         };
         let mut running = JoinSet::new();
-        running.spawn(async move { watch.run().await });
+        running.spawn(async move { watch.run(resume).await });
         Self {
             api,
             branch,
             told: receiver,
             view,
+            cursor,
             resync,
+            stop,
             cancel,
             registry,
             watch: running,
@@ -327,6 +367,19 @@ fn api_error(code: u16, field: &str) -> ApiError {
     ApiError::from_status(&status)
 }
 
+/// Returns a resolver without facts, which makes a change wait for 100 seconds.
+fn resolver() -> attribution::Resolver {
+    let settings = attribution::Settings {
+        ttl: Duration::from_secs(600),
+        grace: Duration::from_secs(100),
+        max_facts_per_type: 10,
+        max_facts: 10,
+        collection_window: Duration::from_secs(30),
+    };
+    let metrics = attribution::Metrics::register(&mut Registrar::new("test")).unwrap();
+    attribution::Resolver::new(settings, metrics)
+}
+
 fn is_blocked(reason: &str) -> impl Fn(&StreamState) -> bool + '_ {
     move |state| matches!(state, StreamState::Blocked { reason: given, .. } if given == reason)
 }
@@ -335,7 +388,7 @@ fn is_blocked(reason: &str) -> impl Fn(&StreamState) -> bool + '_ {
 async fn a_stream_that_ends_goes_on_where_it_was() {
     let mut bench = Bench::start([
         Answer::Closing(vec![added("b", 1), added("a", 2), end(3), modified("a", 4)]),
-        Answer::Breaking(vec![modified("a", 5)], ApiError::unavailable("broken")),
+        Answer::Closing(vec![modified("a", 5)]),
         Answer::Stream(vec![modified("a", 6)]),
     ]);
     assert_eq!(bench.told().await, "snapshot [a b] at 3");
@@ -350,15 +403,7 @@ async fn a_stream_that_ends_goes_on_where_it_was() {
 
 #[tokio::test(start_paused = true)]
 async fn a_change_that_waits_for_its_author_holds_back_only_its_object_and_the_cursor() {
-    let settings = attribution::Settings {
-        ttl: Duration::from_secs(600),
-        grace: Duration::from_secs(100),
-        max_facts_per_type: 10,
-        max_facts: 10,
-        collection_window: Duration::from_secs(30),
-    };
-    let metrics = attribution::Metrics::register(&mut Registrar::new("test")).unwrap();
-    let resolver = attribution::Resolver::new(settings, metrics);
+    let resolver = resolver();
     let fact = |name: &str, version: &str| attribution::Fact {
         started_at: 0,
         finished_at: 0,
@@ -431,11 +476,18 @@ async fn an_expired_stream_is_replayed() {
     ]);
     assert_eq!(bench.told().await, "snapshot [a] at 2");
     assert_eq!(bench.told().await, "snapshot [a b] at 7");
-    assert_eq!(bench.told().await, "snapshot [] at 9");
+    assert_eq!(bench.told().await, "snapshot [] at 9 after a gap");
     assert_eq!(bench.told().await, "CREATE c");
     assert_eq!(
         bench.api.requests(),
-        ["replay", "resume 2", "replay", "replay"]
+        [
+            "replay",
+            "resume 2",
+            "replay",
+            "history 2",
+            "replay",
+            "history 7"
+        ]
     );
     assert_eq!(bench.counted("watch_sessions_ended_total", "expired"), 2.0);
 }
@@ -459,7 +511,7 @@ async fn a_server_without_initial_events_is_listed_page_by_page() {
     ]);
     assert_eq!(bench.told().await, "snapshot [a b] at 9");
     assert_eq!(bench.told().await, "UPDATE a");
-    assert_eq!(bench.told().await, "snapshot [a] at 9");
+    assert_eq!(bench.told().await, "snapshot [a] at 9 after a gap");
     bench.state(|state| *state == StreamState::Streaming).await;
     assert_eq!(
         bench.api.requests(),
@@ -530,29 +582,15 @@ async fn a_watch_that_waits_can_be_stopped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resync_reads_what_is_left_and_replays() {
-    let mut bench = Bench::start([
-        Answer::Stream(vec![end(1), added("a", 2), added("b", 3)]),
-        Answer::Stream(vec![added("a", 2), end(5)]),
-    ]);
-    bench.resync.notify_one();
-    assert_eq!(bench.told().await, "snapshot [] at 1");
-    assert_eq!(bench.told().await, "CREATE a");
-    assert_eq!(bench.told().await, "CREATE b");
-    assert_eq!(bench.told().await, "snapshot [a] at 5");
-    assert_eq!(bench.api.requests(), ["replay", "replay"]);
-    assert_eq!(bench.counted("watch_recovery_total", "type_reconcile"), 1.0);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_connection_that_went_silent_is_opened_again() {
     let mut bench = Bench::start([
         Answer::Stream(vec![added("a", 1), end(2)]),
-        Answer::Stream(vec![modified("a", 3)]),
+        Answer::Stream(vec![added("a", 3), end(3)]),
+        Answer::History(vec![modified("a", 3)]),
     ]);
     assert_eq!(bench.told().await, "snapshot [a] at 2");
     assert_eq!(bench.told().await, "UPDATE a");
-    assert_eq!(bench.api.requests(), ["replay", "resume 2"]);
+    assert_eq!(bench.api.requests(), ["replay", "replay", "history 2"]);
 }
 
 fn last_page(names: &[&str]) -> Answer {
@@ -622,15 +660,14 @@ async fn a_cursor_ahead_of_the_server_is_given_up() {
             vec![end(800)],
             ApiError::unavailable("etcd is being restored"),
         ),
-        Answer::SilentSession,
-        Answer::Stream(vec![end(7)]),
+        Answer::Stream(vec![added("a", 6), end(7)]),
     ]);
-    for version in [900, 800, 7] {
-        assert_eq!(bench.told().await, format!("snapshot [] at {version}"));
+    for snapshot in ["[] at 900", "[] at 800", "[a] at 7"] {
+        assert_eq!(bench.told().await, format!("snapshot {snapshot}"));
     }
     assert_eq!(
         bench.api.requests(),
-        ["replay", "resume 900", "replay", "resume 800", "replay"]
+        ["replay", "resume 900", "replay", "replay"]
     );
 }
 

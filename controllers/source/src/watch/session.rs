@@ -28,6 +28,21 @@ pub(crate) enum WatchEvent {
     },
 }
 
+impl WatchEvent {
+    /// Returns the event's resourceVersion, if it is a number.
+    pub(super) fn version(&self) -> Option<u64> {
+        let text = match self {
+            Self::Added(object) | Self::Modified(object) | Self::Deleted(object) => {
+                object.get("metadata")?.get("resourceVersion")?.as_str()?
+            }
+            Self::Bookmark {
+                resource_version, ..
+            } => resource_version,
+        };
+        text.parse().ok()
+    }
+}
+
 /// How a stream has to be opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Opening {
@@ -83,6 +98,14 @@ impl Receipt {
             Accepted::Snapshot { .. } => Writer::User,
         }
     }
+
+    /// Returns the objects of a snapshot.
+    pub(super) fn listed(&self) -> Option<&Memory> {
+        match &self.0 {
+            Accepted::Change { .. } => None,
+            Accepted::Snapshot { memory, .. } => Some(memory),
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -108,6 +131,8 @@ pub(crate) struct Session {
     wildcard_only: bool,
     applier: Option<Applier>,
     phase: Phase,
+    /// The cursor at which the running replay interrupted the stream.
+    interrupted_at: Option<String>,
     memory: Memory,
     /// Removals that were seen among the initial events, to be delivered behind the snapshot.
     deferred: VecDeque<SeenRemoval>,
@@ -135,6 +160,7 @@ impl Session {
             wildcard_only: false,
             applier: None,
             phase: Phase::Replaying(Replay::default()),
+            interrupted_at: None,
             memory: Memory::default(),
             deferred: VecDeque::new(),
             receipt_is_out: false,
@@ -176,8 +202,42 @@ impl Session {
     /// Goes back to a replay: the history is gone, or somebody wants the state observed again. What was accepted stays
     /// remembered until the new snapshot is.
     pub(crate) fn restart(&mut self) {
-        self.phase = Phase::Replaying(Replay::default());
+        let before = std::mem::replace(&mut self.phase, Phase::Replaying(Replay::default()));
+        if let Phase::Live { cursor, .. } = before {
+            self.interrupted_at = Some(cursor);
+        }
         self.deferred.clear();
+    }
+
+    /// Goes back to where a replay interrupted the stream, so that the events between there and the snapshot can be
+    /// processed before the snapshot's receipt is returned. Returns that cursor, or `None` for the first snapshot.
+    pub(super) fn rewind(&mut self) -> Option<String> {
+        let cursor = self.interrupted_at.take()?;
+        self.receipt_is_out = false;
+        self.phase = Phase::Live {
+            cursor: cursor.clone(),
+            reached: cursor.clone(),
+        };
+        Some(cursor)
+    }
+
+    /// Returns the resourceVersion up to which everything is delivered, while the session is live.
+    pub(super) fn reached(&self) -> Option<u64> {
+        match &self.phase {
+            Phase::Live { reached, .. } if self.deferred.is_empty() => reached.parse().ok(),
+            Phase::Live { .. } | Phase::Replaying(_) => None,
+        }
+    }
+
+    /// Returns the last delivered state of the objects.
+    pub(super) fn memory(&self) -> &Memory {
+        &self.memory
+    }
+
+    /// Classifies an object as the API server sent it.
+    pub(super) fn classify(&self, value: Map<String, Value>) -> Classified {
+        let wildcard = self.wildcard_only.then_some(&self.memory);
+        classify(&self.served, wildcard, self.applier.as_ref(), value)
     }
 
     /// Processes an event. Must not be called while a receipt is outstanding.
@@ -285,6 +345,7 @@ impl Session {
                 resource_version,
             } => {
                 self.memory = memory;
+                self.interrupted_at = None;
                 self.deferred = removals.into();
                 self.phase = Phase::Live {
                     cursor: resource_version.clone(),
@@ -313,12 +374,7 @@ impl Session {
     }
 
     fn written(&mut self, value: Map<String, Value>, operation: Operation) -> Step {
-        match classify(
-            &self.served,
-            self.wildcard_only.then_some(&self.memory),
-            self.applier.as_ref(),
-            value,
-        ) {
+        match self.classify(value) {
             Classified::Wanted(object) => self.upsert(Arc::new(object), operation),
             Classified::RemovedObject {
                 id,
@@ -381,12 +437,7 @@ impl Session {
     }
 
     fn deleted(&mut self, value: Map<String, Value>) -> Step {
-        let (id, uid, resource_version) = match classify(
-            &self.served,
-            self.wildcard_only.then_some(&self.memory),
-            self.applier.as_ref(),
-            value,
-        ) {
+        let (id, uid, resource_version) = match self.classify(value) {
             Classified::Wanted(object) => (
                 object.id().clone(),
                 object.uid().cloned(),

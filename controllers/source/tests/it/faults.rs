@@ -11,7 +11,7 @@ fn own(control_plane: ControlPlane) -> &'static ControlPlane {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cut_connection_goes_on_where_it_was() {
+async fn a_cut_connection_loses_no_event() {
     let corner = Corner::new(shared(), "cut");
     corner.grant("configmaps");
     corner.write("a", "0");
@@ -37,17 +37,17 @@ async fn a_cut_connection_goes_on_where_it_was() {
             .until("apps", &["configmaps in cut: streaming"])
             .await;
     }
-    assert_eq!(source.counted("watch_recovery_total", "replay"), 1.0);
+    assert_eq!(source.counted("watch_recovery_total", "history"), 3.0);
     let requests = corner.requests("configmaps");
     assert_eq!(
-        requests, ["watch"; 4],
-        "one stream for each session, no list and no get"
+        requests, ["watch"; 7],
+        "a streaming list and the history for each cut"
     );
     source.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn history_that_is_gone_is_replayed() {
+async fn a_watch_goes_on_after_a_restart_of_the_api_server() {
     let corner = Corner::new(own(ControlPlane::start().unwrap()), "expired");
     corner.grant("configmaps");
     corner.write("a", "1");
@@ -71,13 +71,12 @@ async fn history_that_is_gone_is_replayed() {
         .await
         .unwrap()
         .unwrap();
-    branch.expect(&["snapshot configmaps [a]"]).await;
-    corner.write("a", "2");
-    branch.expect(&["UPDATE a 2"]).await;
     source
         .until("apps", &["configmaps in expired: streaming"])
         .await;
-    assert_eq!(source.counted("watch_sessions_ended_total", "expired"), 1.0);
+    // The list showed nothing new, so no snapshot comes first.
+    corner.write("a", "2");
+    branch.expect(&["UPDATE a 2"]).await;
     source.stop().await;
 }
 

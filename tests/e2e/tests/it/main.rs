@@ -45,6 +45,7 @@ mod real_folders;
 mod record;
 mod recovery;
 mod replicas;
+mod restarts;
 mod rivals;
 mod saves;
 mod soak;

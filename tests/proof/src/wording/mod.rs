@@ -212,6 +212,7 @@ fn change(rng: &mut Rng, index: usize, author: &Author) -> (Delivery, Resource) 
         },
         change,
         author: author.clone(),
+        recovered: None,
     };
     (delivery, told)
 }

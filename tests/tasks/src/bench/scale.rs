@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::api::Api;
+use e2e::current::Scrape;
 use e2e::stage::{OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage, TEAM};
 use serde_json::{Value, json};
 use testkit::ControlPlane;
@@ -122,6 +123,10 @@ fn measure(program: &Path, size: Size, smallest: usize, edits: Edits) -> Result<
     line("resting memory", resting_mib, "MiB");
     line("open files and sockets", usage.descriptors as f64, "");
     line("API requests in all", requests(&stage)? as f64, "");
+    stage.stop_operator()?;
+    measure_restart(&mut stage, size, "after a stop")?;
+    stage.kill_operator();
+    measure_restart(&mut stage, size, "after a kill")?;
     stage.stop_operator()?;
     Ok(Costs {
         objects: size.objects,
@@ -295,7 +300,7 @@ fn wait_for(
         stage.check_operator()?;
         let asked = Instant::now();
         let found = count(stage)?;
-        if found == wanted {
+        if found >= wanted {
             return Ok(());
         }
         let log = stage.operator()?.log_tail();
@@ -308,6 +313,29 @@ fn wait_for(
             (asked.elapsed() * 4).clamp(Duration::from_millis(250), Duration::from_secs(5)),
         );
     }
+}
+
+/// Counts the requests of a new process until every collection is listed. Nothing was deleted in between.
+fn measure_restart(stage: &mut Stage, size: Size, after: &str) -> Result<()> {
+    let before = requests(stage)?;
+    stage.start_operator()?;
+    let sum = |stage: &Stage, family: &str, labels: &[&str]| {
+        Scrape::of(stage.metrics_port).map_or(0.0, |it| it.sum(family, labels))
+    };
+    wait_for(stage, "snapshots", size.targets * TYPES, |stage| {
+        Ok(sum(stage, "watch_replay_duration_seconds_count", &[]) as usize)
+    })?;
+    line(
+        &format!("API requests of a start {after}"),
+        (requests(stage)? - before) as f64,
+        "",
+    );
+    line(
+        "  of which read history",
+        sum(stage, "watch_recovery_total", &["history"]),
+        "",
+    );
+    Ok(())
 }
 
 fn ready(api: &Api) -> Result<usize> {

@@ -305,6 +305,13 @@ impl ControlPlane {
         self.lock_api_server().restart(&self.tools, &self.workbench)
     }
 
+    /// Stops the API server and etcd, passes etcd's data directory to `change`, and starts both again.
+    pub fn restart_etcd(&mut self, change: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+        self.stop_api_server();
+        self.etcd.restart(&self.tools, &self.workbench, change)?;
+        self.restart_api_server()
+    }
+
     /// Returns the folder with the logs, the keys and the kubeconfigs.
     pub fn folder(&self) -> &Path {
         self.workbench.folder()

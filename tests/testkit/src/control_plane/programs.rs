@@ -1,6 +1,7 @@
 //! The programs of a control plane: their flags, their ports, and when they are ready.
 
 use std::net::{Ipv4Addr, TcpStream};
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
@@ -22,6 +23,7 @@ pub(super) struct Etcd {
     process: Process,
     port: u16,
     url: String,
+    flags: Vec<String>,
 }
 
 impl Etcd {
@@ -29,25 +31,40 @@ impl Etcd {
         with_a_free_port(|port| {
             let url = format!("http://127.0.0.1:{port}");
             let peer_url = format!("http://127.0.0.1:{}", ports::free()?);
-            let mut command = Command::new(tools.path(Tool::Etcd)?);
-            command
-                .arg(format!("--data-dir={}", workbench.path("etcd").display()))
-                .arg(format!("--listen-client-urls={url}"))
-                .arg(format!("--advertise-client-urls={url}"))
-                .arg(format!("--listen-peer-urls={peer_url}"))
-                .arg(format!("--initial-advertise-peer-urls={peer_url}"))
-                .arg(format!("--initial-cluster=default={peer_url}"))
+            let flags = vec![
+                format!("--data-dir={}", workbench.path("etcd").display()),
+                format!("--listen-client-urls={url}"),
+                format!("--advertise-client-urls={url}"),
+                format!("--listen-peer-urls={peer_url}"),
+                format!("--initial-advertise-peer-urls={peer_url}"),
+                format!("--initial-cluster=default={peer_url}"),
                 // A test that outlives a power failure does not exist.
-                .arg("--unsafe-no-fsync")
-                .arg("--log-level=warn");
-            let mut process = workbench.start("etcd", &mut command)?;
-            let ready = wait_ready("etcd", &mut process, || {
-                TcpStream::connect((Ipv4Addr::LOCALHOST, port))
-                    .map(drop)
-                    .context("it is silent")
-            })?;
-            Ok(ready.map(|()| Self { process, port, url }))
+                "--unsafe-no-fsync".to_owned(),
+                "--log-level=warn".to_owned(),
+            ];
+            let started = start_etcd(tools, workbench, &flags, port)?;
+            Ok(started.map(|process| Self {
+                process,
+                port,
+                url,
+                flags,
+            }))
         })
+    }
+
+    /// Stops etcd, passes its data directory to `change`, and starts it again.
+    pub(super) fn restart(
+        &mut self,
+        tools: &Tools,
+        workbench: &Workbench,
+        change: impl FnOnce(&Path) -> Result<()>,
+    ) -> Result<()> {
+        self.process.terminate(wait::GENEROUS)?;
+        change(&workbench.path("etcd"))?;
+        let started = start_etcd(tools, workbench, &self.flags, self.port)?;
+        self.process =
+            started.with_context(|| format!("somebody else listens at {} now", self.url))?;
+        Ok(())
     }
 
     pub(super) fn id(&self) -> u32 {
@@ -57,6 +74,23 @@ impl Etcd {
     pub(super) fn port(&self) -> u16 {
         self.port
     }
+}
+
+/// Starts etcd and waits for it; returns nothing when its port was taken.
+fn start_etcd(
+    tools: &Tools,
+    workbench: &Workbench,
+    flags: &[String],
+    port: u16,
+) -> Result<Option<Process>> {
+    let mut command = Command::new(tools.path(Tool::Etcd)?);
+    let mut process = workbench.start("etcd", command.args(flags))?;
+    let ready = wait_ready("etcd", &mut process, || {
+        TcpStream::connect((Ipv4Addr::LOCALHOST, port))
+            .map(drop)
+            .context("it is silent")
+    })?;
+    Ok(ready.map(|()| process))
 }
 
 /// The API server, with what is needed to start it again.

@@ -49,7 +49,7 @@ impl Cycle<'_> {
     }
 
     /// Reads the folder at a commit. Returns `None` if the commit is gone or the folder is refused there.
-    fn read_at<T>(
+    pub(super) fn read_at<T>(
         &mut self,
         commit: &CommitId,
         policy: &Policy,

@@ -56,6 +56,7 @@ fn publish_snapshot(scene: &mut Scene, objects: Vec<DesiredObject>, base: Option
         objects: objects.into_iter().map(Arc::new).collect(),
         protected: Vec::new(),
         resource_version: "1".to_owned(),
+        gap: None,
     };
     let draft = Draft {
         kind: DraftKind::Resync(snapshot),

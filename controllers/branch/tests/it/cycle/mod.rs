@@ -9,6 +9,7 @@
 mod coordinated;
 mod keep;
 mod others;
+mod recovered;
 mod saves;
 mod support;
 
@@ -705,6 +706,7 @@ fn nothing_there(id: u64, target: &Arc<TargetConfig>) -> Arc<Draft> {
         objects: Vec::new(),
         protected: Vec::new(),
         resource_version: "9".to_owned(),
+        gap: None,
     });
     Arc::new(Draft {
         kind,

@@ -458,6 +458,7 @@ pub(crate) fn draft(id: u64, target: &Arc<TargetConfig>, change: Change) -> Arc<
         collection,
         change,
         author: Author::Operator,
+        recovered: None,
     };
     Arc::new(Draft {
         base: None,
@@ -491,5 +492,6 @@ pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -
         pending: Vec::new(),
         drafts,
         saves: Vec::new(),
+        unobserved: std::collections::BTreeMap::new(),
     }
 }

@@ -279,6 +279,7 @@ impl Edit {
                 email: None,
                 impersonated_by: None,
             }),
+            recovered: None,
         }
     }
 }

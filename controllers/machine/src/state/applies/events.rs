@@ -106,8 +106,8 @@ impl BranchState {
         now: Now,
         accepted: Accepted,
     ) -> Option<Accepted> {
-        let (step, is_recovered) = (self.applies.now.monotonic, self.applies.is_replaying);
-        let delivery = &accepted.delivery;
+        let (step, delivery) = (self.applies.now.monotonic, &accepted.delivery);
+        let is_recovered = self.applies.is_replaying || delivery.recovered.is_some();
         let Some(applier) = self.applies.of_target(&delivery.target) else {
             if delivery.writer != Writer::Applier {
                 return Some(accepted);

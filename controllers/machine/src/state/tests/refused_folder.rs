@@ -3,7 +3,7 @@
 use super::*;
 use crate::cycle::Replay;
 
-fn removal(name: &str, by: &str) -> BranchMessage {
+pub(super) fn removal(name: &str, by: &str) -> BranchMessage {
     let mut message = delivery("a", name, 1, by);
     if let BranchMessage::Deliver(accepted) = &mut message {
         let object = object(name, 1);
@@ -55,6 +55,7 @@ impl World {
                 state,
                 layout: None,
                 stale_recipients: None,
+                removed: Vec::new(),
             }],
             drafts: drafts.collect(),
             replayed: replayed.collect(),
@@ -63,7 +64,7 @@ impl World {
     }
 
     /// Lets everything that waits be refused.
-    fn refuse_all(&mut self) {
+    pub(super) fn refuse_all(&mut self) {
         self.pass(5_000);
         while self.running.is_some() {
             self.end_with_scan('1', FolderState::Refused(issues()));
@@ -71,7 +72,7 @@ impl World {
     }
 
     /// Fixes the folder, and returns the objects and authors of the drafts that follow.
-    fn fix_folder(&mut self) -> Vec<(String, Author)> {
+    pub(super) fn fix_folder(&mut self) -> Vec<(String, Author)> {
         self.pass(RECHECK_INTERVAL);
         assert!(self.running.as_ref().unwrap().ls_remote);
         self.end_with_scan('2', FolderState::Accepted);
@@ -131,6 +132,7 @@ fn a_refused_delete_is_cancelled_when_its_object_is_back_or_its_target_leaves() 
         objects: vec![object("listed", 2)],
         protected: Vec::new(),
         resource_version: "10".to_owned(),
+        gap: None,
     })));
     world.refuse_all();
     assert_eq!(world.unsettled.len(), 1);

@@ -62,7 +62,7 @@ impl World {
     }
 
     /// Runs every cycle that comes due within a minute.
-    fn drain(&mut self) {
+    pub(super) fn drain(&mut self) {
         for _ in 0..60 {
             while self.running.is_some() {
                 self.end_cycle(End::Works);
@@ -298,4 +298,19 @@ fn a_resumed_save_that_no_journal_knows_fails_instead_of_committing_again() {
     world.drain();
     assert!(world.failure("s").contains("check the Git log"));
     assert!(world.remote.is_empty());
+}
+
+#[test]
+fn a_save_without_a_window_waits_for_the_commit_that_has_its_edits() {
+    let mut world = World::settled();
+    world.send(delivery("a", "x", 1, "alice"));
+    world.pass(5_000);
+    world.end_cycle(End::Unreachable);
+    world.save(save("s", "alice"));
+    world.pass(5_000);
+    let cause = Some("no answer".to_owned());
+    assert_eq!(world.status("s"), SaveStatus::WaitingForPush { cause });
+    world.drain();
+    assert_eq!(world.result("s"), (SaveResult::NoWindow, None));
+    assert_eq!(world.objects_per_commit(), [1]);
 }

@@ -207,6 +207,7 @@ async fn tell(branch: &branch::BranchHandle, target: TargetKey, twin: &Twin, int
         },
         change,
         author: Author::Operator,
+        recovered: None,
     };
     match intent {
         Intent::Upsert(object) => {
@@ -236,6 +237,7 @@ async fn tell(branch: &branch::BranchHandle, target: TargetKey, twin: &Twin, int
                 objects: objects.clone(),
                 protected: protected.clone(),
                 resource_version: "9".to_owned(),
+                gap: None,
             };
             branch.snapshot(snapshot).await.unwrap();
         }

@@ -220,6 +220,7 @@ impl RunningSource {
                 wall: millis(SystemTime::now().duration_since(UNIX_EPOCH).unwrap()),
             }),
             metrics: counters,
+            checkpoints: source::Checkpoints::default(),
         };
         let cancel = CancellationToken::new();
         let mut task = JoinSet::new();
@@ -248,6 +249,7 @@ impl RunningSource {
             generation,
             sink: Arc::clone(sink) as Arc<dyn source::Sink>,
             rules,
+            uid: model::Uid::new(name).unwrap(),
         };
         self.handle.declare(declaration).await.unwrap();
         eventually("the declaration to be answered", || {

@@ -295,3 +295,32 @@ pub(super) fn a_foreign_commit_is_applied_while_the_target_is_suspended(suite: &
     folder.settle();
     assert_eq!(folder.tip(), commit);
 }
+
+pub(super) fn deletions_during_a_relist_are_not_applied_again(suite: &'static Suite) {
+    let folder = Folder::shared(suite, Options::default());
+    let names: Vec<_> = (0..20).map(|index| format!("extra-{index}")).collect();
+    folder.push(|documents| {
+        for name in &names {
+            let document =
+                CONFIG_MAP.object(&folder.name, name, json!({"data": {"size": "small"}}));
+            documents.insert(name.clone(), document);
+        }
+    });
+    folder.wait_live("extra-19", "size", "small");
+    folder.settle();
+    for name in &names {
+        suite.client.request(
+            &folder.target_path(),
+            "reconcile.configbutler.ai/requestedAt",
+        );
+        suite.client.delete(&folder.config_map(name)).unwrap();
+    }
+    folder.push_value("db", "size", "large");
+    folder.wait_live("db", "size", "large");
+    folder.settle();
+    assert!(
+        names
+            .iter()
+            .all(|name| suite.client.lacks(&folder.config_map(name)))
+    );
+}

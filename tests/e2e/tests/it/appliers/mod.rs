@@ -101,6 +101,7 @@ macro_rules! common_tests {
             edits::a_removed_field_of_another_manager_becomes_a_leftover,
             edits::a_field_added_with_kubectl_and_removed_in_git_does_not_return,
             edits::a_foreign_commit_is_applied_under_continuous_edits,
+            edits::deletions_during_a_relist_are_not_applied_again,
             edits::a_rejected_manifest_fails_the_apply_until_a_commit_fixes_it,
             edits::a_refused_edit_is_reverted_each_time,
             edits::a_save_can_wait_until_it_is_applied,
@@ -121,6 +122,7 @@ macro_rules! common_tests {
             super::super::tests! { $ignored;
                 overwrites::an_undone_edit_stays_undone_without_attribution,
                 restarts::a_push_and_an_edit_during_downtime_both_survive,
+                restarts::an_object_deleted_during_downtime_is_not_applied_again,
                 restarts::a_kill_at_each_step_of_an_apply_ends_held_and_equal,
                 restarts::an_applier_can_be_resumed_by_hand_when_the_operator_is_gone,
                 measured::minutes_of_edits_pushes_and_kills_lose_nothing,

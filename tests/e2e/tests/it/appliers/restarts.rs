@@ -31,6 +31,19 @@ pub(super) fn a_push_and_an_edit_during_downtime_both_survive(suite: &'static Su
     assert_eq!(folder.our_commits().len(), 2);
 }
 
+pub(super) fn an_object_deleted_during_downtime_is_not_applied_again(suite: &'static Suite) {
+    let folder = Folder::shared(suite, Options::alone());
+    folder.settle();
+    suite.stage().kill_operator();
+    suite.client.delete(&folder.config_map("db")).unwrap();
+    folder.push_unnoticed(|documents| documents["web"]["data"]["size"] = json!("large"));
+    suite.start_operator(true).unwrap();
+    folder.wait_live("web", "size", "large");
+    folder.settle();
+    assert!(suite.client.lacks(&folder.config_map("db")));
+    assert_eq!(folder.values_in_git("db", "size"), ["small", ""]);
+}
+
 /// The steps are the operator's writes to the claim's operation, the source and the applier. Each round lets one more
 /// of them pass and kills the operator at the next, until an apply ends before that.
 pub(super) fn a_kill_at_each_step_of_an_apply_ends_held_and_equal(suite: &'static Suite) {

@@ -264,3 +264,61 @@ fn a_type_that_vanishes_removes_nothing_and_a_deleted_crd_follows_the_prune_mode
     flush("deleted");
     assert_eq!(files_with(&stage, "widgets"), [WIDGET]);
 }
+
+#[test]
+#[ignore = "suite sources"]
+fn a_replaced_cluster_removes_no_document() {
+    let (old, new) = (
+        ControlPlane::start().unwrap(),
+        ControlPlane::start().unwrap(),
+    );
+    let mut stage = Stage::start(Setting::default()).unwrap();
+    run(&stage.admin, "create namespace platform");
+    let connect = |stage: &Stage, remote: &ControlPlane| {
+        run(&remote.as_admin().unwrap(), "create namespace team-a");
+        let kubeconfig = remote.admin().text().unwrap();
+        apply(
+            &stage.admin,
+            &secret("production-auth", json!({"value": kubeconfig})),
+        );
+    };
+    connect(&stage, &old);
+    let grant = json!({"consumerNamespaces": {"from": "All"}, "sourceNamespaces": [TEAM]});
+    let provider = json!({"secretRef": {"name": "production-auth"}, "allowedGitTargets": [grant]});
+    let target = json!({
+        "gitBranchRef": {"name": "main"}, "path": "apps",
+        "kubeProviderRef": {"name": "production", "namespace": "platform"},
+    });
+    let rule = json!({"gitTargetRef": {"name": "apps"}, "rules": [{"resources": ["configmaps"]}]});
+    run(&old.as_admin().unwrap(), "create configmap web -n team-a");
+    apply(
+        &stage.admin,
+        &config("KubeProvider", "platform/production", provider),
+    );
+    apply(&stage.admin, &config("GitTarget", "team-a/apps", target));
+    apply(&stage.admin, &config("WatchRule", "team-a/apps", rule));
+    stage.wait_ready("apps").unwrap();
+    stage.stop_operator().unwrap();
+
+    // The new cluster's history has a deletion of the same name, at a later resourceVersion.
+    connect(&stage, &new);
+    let admin = new.as_admin().unwrap();
+    let filler = |index| json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": format!("s{index}"), "namespace": TEAM}});
+    admin
+        .apply_all(&Vec::from_iter((0..100).map(filler)))
+        .unwrap();
+    run(&admin, "create configmap web -n team-a");
+    run(&admin, "delete configmap web -n team-a");
+    stage.start_operator().unwrap();
+    let conditions = stage.conditions(TEAM, "gittarget/apps");
+    conditions
+        .wait_for(
+            "DeletionsObserved",
+            ["False", "HistoryUnavailable", "team-a/web"],
+        )
+        .unwrap();
+    stage
+        .repository
+        .file("main", "apps/team-a/configmaps/web.yaml")
+        .unwrap();
+}

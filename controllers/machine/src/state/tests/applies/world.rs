@@ -184,6 +184,7 @@ impl World {
             change,
             author,
             writer,
+            recovered: None,
         };
         let journaled = RecoveredDelivery {
             number,
@@ -213,6 +214,7 @@ impl World {
             objects: self.cluster.list(),
             protected: Vec::new(),
             resource_version: self.cluster.version.to_string(),
+            gap: None,
         };
         self.send(BranchMessage::Snapshot(Box::new(snapshot)));
     }

@@ -1,0 +1,253 @@
+//! Stores the checkpoints of the watches in Leases in the operator's namespace, so that they outlive the Pod.
+
+mod format;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures::future::join_all;
+use k8s_openapi::api::coordination::v1::Lease;
+use kube::api::PostParams;
+use kube::{Api, ResourceExt};
+use model::Uid;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use self::format::{SHARDS, lease_name, shard_of};
+use crate::context::Context;
+use crate::failure::has_code;
+use crate::place::{self, NamespacedName};
+use crate::routes::Wake;
+
+/// How often the checkpoints advance. A busy type's history lasts about 75 seconds.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// The shortest time between two rounds, when watches that start ask for one.
+const MIN_INTERVAL: Duration = Duration::from_millis(200);
+/// Limits the load on etcd. An installation that needs more gets older checkpoints.
+const BYTES_PER_SECOND: f64 = 64.0 * 1024.0;
+/// How often the checkpoints of deleted targets are removed.
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_READ_ATTEMPTS: u32 = 5;
+/// Consecutive failed writes after which the targets report it.
+const FAILURES_TO_REPORT: u32 = 3;
+
+/// What the reconcilers need to know about the stored checkpoints.
+#[derive(Default)]
+pub(crate) struct CheckpointStatus {
+    /// Cancelled once the stored checkpoints are restored, or have proved unreadable.
+    pub(crate) restored: CancellationToken,
+    errors: Mutex<[Option<String>; SHARDS]>,
+}
+
+impl CheckpointStatus {
+    /// Returns why the checkpoints of a target are not being stored.
+    pub(crate) fn error_of(&self, target: &Uid) -> Option<String> {
+        self.errors()[shard_of(target)].clone()
+    }
+
+    fn errors(&self) -> MutexGuard<'_, [Option<String>; SHARDS]> {
+        self.errors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// One Lease, as this process last saw it.
+#[derive(Default)]
+struct Shard {
+    /// Absent while the Lease does not exist.
+    resource_version: Option<String>,
+    failures: u32,
+}
+
+struct Store {
+    context: Arc<Context>,
+    api: Api<Lease>,
+}
+
+/// Restores the checkpoints and keeps them stored. `drained` says that the branch writers have ended.
+pub(crate) async fn run(context: Arc<Context>, drained: CancellationToken) {
+    let api = Api::namespaced(context.client.clone(), context.settings.namespace.as_str());
+    let store = Store { context, api };
+    let restore = join_all((0..SHARDS).map(|index| store.restore(index)));
+    let Some(mut shards) = drained.run_until_cancelled(restore).await else {
+        return;
+    };
+    store.context.checkpoints.restored.cancel();
+    drained.run_until_cancelled(store.keep(&mut shards)).await;
+    store.context.fleet.checkpoints().advance();
+    let last = shards
+        .iter_mut()
+        .enumerate()
+        .map(|(index, shard)| store.write(index, shard, true));
+    join_all(last).await;
+}
+
+impl Store {
+    async fn restore(&self, index: usize) -> Shard {
+        let name = self.name(index);
+        let mut attempts = 1;
+        let read = loop {
+            match within(self.api.get_opt(&name)).await {
+                Err(error) if attempts < MAX_READ_ATTEMPTS && !has_code(&error, 403) => {
+                    attempts += 1;
+                }
+                read => break read,
+            }
+            sleep(MIN_INTERVAL * attempts).await;
+        };
+        let lease = read
+            .inspect_err(|error| tracing::warn!(lease = name, %error, "cannot read checkpoints"));
+        let lease = lease.ok().flatten();
+        match lease.as_ref().map(format::decode) {
+            Some(Ok(targets)) => self.context.fleet.checkpoints().restore(targets),
+            Some(Err(error)) => {
+                tracing::warn!(lease = name, "ignoring the checkpoints in a Lease: {error}");
+            }
+            None => {}
+        }
+        Shard {
+            resource_version: lease.and_then(|lease| lease.resource_version()),
+            failures: 0,
+        }
+    }
+
+    /// Writes the Leases whose checkpoints changed, the one that has waited longest first.
+    async fn keep(&self, shards: &mut [Shard]) {
+        let checkpoints = self.context.fleet.checkpoints();
+        let mut queue = VecDeque::new();
+        let (mut cleanup_at, mut next_write_at) = (Instant::now(), Instant::now());
+        loop {
+            let mut changed = checkpoints.advance();
+            if cleanup_at <= Instant::now() && self.context.stores_ready.is_cancelled() {
+                let targets = self.context.stores.git_targets.state();
+                let live: BTreeSet<_> = targets
+                    .iter()
+                    .filter_map(|it| place::uid(it.as_ref()))
+                    .collect();
+                changed.extend(checkpoints.retain(|uid| live.contains(uid)));
+                cleanup_at = Instant::now() + CLEANUP_INTERVAL;
+            }
+            for index in changed.iter().map(shard_of) {
+                if !queue.contains(&index) {
+                    queue.push_back(index);
+                }
+            }
+            let began = Instant::now();
+            next_write_at = next_write_at.max(began);
+            for _ in 0..queue.len() {
+                let Some(index) = queue.pop_front_if(|_| next_write_at <= began + INTERVAL) else {
+                    break;
+                };
+                let size = self.write(index, &mut shards[index], false).await;
+                next_write_at += Duration::from_secs_f64(size as f64 / BYTES_PER_SECOND);
+                if shards[index].failures > 0 {
+                    queue.push_back(index);
+                }
+            }
+            sleep(MIN_INTERVAL).await;
+            let _elapsed = timeout(INTERVAL - MIN_INTERVAL, checkpoints.due()).await;
+        }
+    }
+
+    /// Writes one Lease, and returns how many bytes that took.
+    async fn write(&self, index: usize, shard: &mut Shard, is_last: bool) -> usize {
+        let checkpoints = self.context.fleet.checkpoints();
+        let targets = checkpoints.export(|uid| shard_of(uid) == index, is_last);
+        if targets.is_empty() && shard.resource_version.is_none() {
+            shard.failures = 0;
+            return 0;
+        }
+        let (mut lease, size) =
+            format::encode(self.name(index), shard.resource_version.clone(), targets);
+        let error = match within(self.put(&mut lease)).await {
+            Ok(written) => {
+                *shard = Shard {
+                    resource_version: written.resource_version(),
+                    failures: 0,
+                };
+                None
+            }
+            Err(error) => {
+                shard.failures += 1;
+                if shard.failures < FAILURES_TO_REPORT && !is_last {
+                    return size;
+                }
+                Some(self.describe(index, &error))
+            }
+        };
+        self.report(index, error).await;
+        size
+    }
+
+    async fn put(&self, lease: &mut Lease) -> kube::Result<Lease> {
+        let (name, parameters) = (lease.name_any(), PostParams::default());
+        let mut may_retry = true;
+        loop {
+            let written = match lease.metadata.resource_version {
+                Some(_) => self.api.replace(&name, &parameters, lease).await,
+                None => self.api.create(&parameters, lease).await,
+            };
+            match written {
+                // Somebody deleted or edited it, an answer was lost, or etcd was restored.
+                Err(error)
+                    if std::mem::take(&mut may_retry)
+                        && (has_code(&error, 404) || has_code(&error, 409)) =>
+                {
+                    let current = self.api.get_opt(&name).await?;
+                    lease.metadata.resource_version = current.and_then(|it| it.resource_version());
+                }
+                written => return written,
+            }
+        }
+    }
+
+    fn describe(&self, index: usize, error: &kube::Error) -> String {
+        let cause = match error {
+            kube::Error::Api(status) if status.is_forbidden() => {
+                format!(
+                    "{}; allow the operator to get, create and update it",
+                    status.message
+                )
+            }
+            kube::Error::Api(status) => status.message.clone(),
+            other => other.to_string(),
+        };
+        format!(
+            "cannot write Lease {}/{}: {cause}",
+            self.context.settings.namespace,
+            self.name(index)
+        )
+    }
+
+    /// Wakes the targets of a Lease if its error has changed.
+    async fn report(&self, index: usize, error: Option<String>) {
+        if std::mem::replace(&mut self.context.checkpoints.errors()[index], error.clone()) == error
+        {
+            return;
+        }
+        if let Some(error) = error {
+            tracing::warn!("{error}");
+        }
+        for target in self.context.stores.git_targets.state() {
+            if place::uid(target.as_ref()).is_some_and(|uid| shard_of(&uid) == index)
+                && let Some(name) = NamespacedName::of(target.as_ref())
+            {
+                self.context
+                    .wakes
+                    .send(Wake::GitTarget(name), Duration::ZERO)
+                    .await;
+            }
+        }
+    }
+
+    fn name(&self, index: usize) -> String {
+        lease_name(&self.context.settings.lease_prefix, index)
+    }
+}
+
+/// Applies a deadline that is short enough for a start and a stop, which wait for these requests.
+async fn within<T>(request: impl Future<Output = kube::Result<T>>) -> kube::Result<T> {
+    let answer = timeout(REQUEST_TIMEOUT, request).await;
+    answer.unwrap_or_else(|elapsed| Err(kube::Error::Service(Box::new(elapsed))))
+}

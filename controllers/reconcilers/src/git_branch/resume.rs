@@ -1,0 +1,63 @@
+//! Restarts the writer of a GitBranch that the previous process held, without asking the Git host first.
+//!
+//! Watches only run behind a writer, and the history that they read deletions from expires within minutes. An owner
+//! keeps its branch through an outage anyway, so a restart during one must not make it wait.
+
+use crds::conditions::ConditionType;
+use policy::ClaimState;
+
+use super::eligibility::{self, Eligibility};
+use super::observe::{self, Observed, Proven};
+use super::{Memory, apply};
+use crate::claims::ClaimRequest;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::remote_access;
+
+/// Returns whether the writer was started.
+pub(super) async fn resume(
+    context: &Context,
+    observed: &mut Observed,
+    eligibility: &Eligibility,
+    memory: &mut Memory,
+) -> Result<bool, Failure> {
+    let is_allowed = matches!(
+        eligibility,
+        Eligibility::Admitted(_) | Eligibility::Unready { .. }
+    );
+    let candidate = eligibility::candidate(observed).filter(|_| is_allowed && was_held(observed));
+    let (Some(candidate), Some(place), Some(provider)) =
+        (candidate, &observed.provider_place, &observed.provider)
+    else {
+        return Ok(false);
+    };
+    let Ok(access) = remote_access::read(context, place, provider).await? else {
+        return Ok(false);
+    };
+    let claim = context
+        .registry
+        .ask(ClaimRequest::Offer(candidate.clone()))
+        .await?;
+    if claim != ClaimState::Holds {
+        return Ok(false);
+    }
+    observed.journal_key = observe::journal_key(context, &claim).await?;
+    observed.proof = Some(Proven {
+        access: Some(access),
+        result: Ok(()),
+    });
+    apply::keep(context, observed, &Eligibility::Admitted(candidate), memory).await?;
+    Ok(true)
+}
+
+/// Returns whether the status shows a writer for this spec and repository. The finalizer alone would not do, because
+/// whoever may edit the object can set it.
+fn was_held(observed: &Observed) -> bool {
+    let object = &observed.object;
+    object.status.as_ref().is_some_and(|status| {
+        let mut conditions = status.conditions.iter();
+        status.observed_generation == object.metadata.generation
+            && status.repository == eligibility::repository(observed).map(|id| id.to_string())
+            && conditions.any(|condition| condition.type_ == ConditionType::JournalWritten.as_str())
+    })
+}

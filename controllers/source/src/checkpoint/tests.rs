@@ -1,0 +1,127 @@
+use futures::future::{self, BoxFuture};
+use model::{Delivery, Namespace, ObjectName, Scope, Selector, Snapshot};
+
+use super::*;
+use crate::sink::{Handover, Published};
+
+/// A branch that has published everything.
+struct UpToDate;
+
+impl Sink for UpToDate {
+    fn offer(&self, _: Delivery) -> BoxFuture<'_, Handover> {
+        Box::pin(future::pending())
+    }
+
+    fn snapshot(&self, _: Snapshot) -> BoxFuture<'_, Handover> {
+        Box::pin(future::pending())
+    }
+
+    fn forget(&self, _: TargetKey, _: Collection) -> BoxFuture<'_, Handover> {
+        Box::pin(future::pending())
+    }
+
+    fn intake_paused(&self) -> bool {
+        false
+    }
+
+    fn published(&self, _: &TargetKey, _: &Collection) -> Option<Published> {
+        Some(Published::default())
+    }
+}
+
+fn uid() -> Uid {
+    Uid::new("0a").unwrap()
+}
+
+fn config_maps(namespace: Option<&str>) -> Collection {
+    Collection {
+        type_id: TypeId::new("", "configmaps"),
+        scope: namespace.map_or(Scope::AllNamespaces, |name| {
+            Scope::Namespace(Namespace::new(name).unwrap())
+        }),
+        selector: Selector::everything(),
+    }
+}
+
+/// Runs a watch that ends at `version`, and returns the versions and digests that it was told to start from.
+fn watch(
+    checkpoints: &Checkpoints,
+    cluster: &str,
+    collection: &Collection,
+    version: u64,
+) -> Vec<(Option<u64>, Option<u64>)> {
+    let cursor = Cursor {
+        version: Some(version),
+        objects: Some(version),
+        ..Cursor::default()
+    };
+    let tracked = TrackedWatch {
+        target: TargetKey::new(
+            Namespace::new("a").unwrap(),
+            ObjectName::new("apps").unwrap(),
+        ),
+        sink: Arc::new(UpToDate),
+        cursor: watch::channel(cursor).1,
+    };
+    let points = checkpoints.start(&uid(), cluster, collection, tracked);
+    points
+        .iter()
+        .map(|point| (point.checkpoint.published, point.checkpoint.objects))
+        .collect()
+}
+
+fn restarted(checkpoints: &Checkpoints, is_last: bool) -> Checkpoints {
+    checkpoints.advance();
+    let stored = serde_json::to_string(&checkpoints.export(|_| true, is_last)).unwrap();
+    let next = Checkpoints::default();
+    next.restore(serde_json::from_str(&stored).unwrap());
+    next
+}
+
+#[test]
+fn a_watch_continues_its_predecessor_in_the_same_cluster() {
+    let (checkpoints, shop) = (Checkpoints::default(), config_maps(Some("shop")));
+    assert_eq!(watch(&checkpoints, "one", &shop, 10), []);
+    assert_eq!(
+        watch(&checkpoints, "one", &shop, 20),
+        [(Some(10), Some(10))]
+    );
+    assert_eq!(
+        watch(&restarted(&checkpoints, true), "one", &shop, 30),
+        [(Some(20), Some(20))]
+    );
+    let killed = restarted(&checkpoints, false);
+    assert_eq!(watch(&killed, "one", &shop, 30), [(Some(20), None)]);
+    assert_eq!(watch(&killed, "two", &shop, 40), [(None, None)]);
+}
+
+#[test]
+fn only_a_direct_successor_of_a_changed_rule_inherits_its_checkpoint() {
+    let (shop, all) = (config_maps(Some("shop")), config_maps(None));
+    let plan = |checkpoints: &Checkpoints, planned: &[&Collection], is_served| {
+        let planned = planned.iter().map(|it| ((*it).clone(), ())).collect();
+        checkpoints.plan(&uid(), &planned, |_| is_served);
+    };
+    let checkpoints = Checkpoints::default();
+    watch(&checkpoints, "one", &shop, 10);
+
+    let changed_while_down = restarted(&checkpoints, true);
+    plan(&changed_while_down, &[&all], true);
+    assert_eq!(watch(&changed_while_down, "one", &all, 20), []);
+
+    plan(&checkpoints, &[&all], true);
+    assert_eq!(watch(&checkpoints, "one", &all, 20), [(Some(10), None)]);
+    plan(&checkpoints, &[], false);
+    assert_eq!(
+        watch(&checkpoints, "one", &all, 30),
+        [(Some(20), Some(20))],
+        "the type was only missing"
+    );
+    plan(&checkpoints, &[], true);
+    plan(&checkpoints, &[&all], true);
+    assert_eq!(
+        watch(&checkpoints, "one", &all, 40),
+        [],
+        "the rule was removed for a while"
+    );
+}

@@ -1,0 +1,283 @@
+//! Hands the changes and snapshots of a watch to its sink, and tracks which are accepted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use attribution::Query;
+use futures::future::BoxFuture;
+use futures::stream::FuturesOrdered;
+use futures::{FutureExt, StreamExt};
+use model::{Author, Change, Delivery, Recovered, Snapshot, Writer};
+use tokio::time::Instant;
+
+use super::author::Held;
+use super::connection::CollectionApi;
+use super::cursor::{Ticket, Unaccepted};
+use super::history::HistoryOutcome;
+use super::replay::ObjectSet;
+use super::run::{CollectionWatch, Ended, Flow, WatchEnd};
+use super::session::{Receipt, Session};
+use crate::checkpoint::ResumePoint;
+use crate::metrics::EventOutcome;
+use crate::sink::Handover;
+
+/// How often a blocked watch checks whether the branch has paused intake.
+const INTAKE_CHECK: Duration = Duration::from_millis(250);
+/// How many changes of one watch may wait to be accepted. A disk is synced once for all of them.
+const MAX_IN_FLIGHT: usize = 64;
+
+/// The session, and what it delivered that is not accepted yet.
+pub(super) struct Delivering {
+    pub(super) session: Session,
+    pub(super) in_flight: FuturesOrdered<BoxFuture<'static, (Handover, Ticket)>>,
+    /// Changes that wait for their author. The session counts them as delivered, so its cursor stays behind them.
+    pub(super) held: Held,
+    unaccepted: Unaccepted,
+    /// Where to look for deletions before the first snapshot; empty afterwards.
+    pub(super) resume: Vec<ResumePoint>,
+    /// Whether the running replay only checks that the cluster still has what was delivered.
+    pub(super) is_verifying: bool,
+}
+
+impl Delivering {
+    pub(super) fn new(session: Session, resume: Vec<ResumePoint>) -> Self {
+        Self {
+            session,
+            in_flight: FuturesOrdered::new(),
+            held: Held::default(),
+            unaccepted: Unaccepted::default(),
+            resume,
+            is_verifying: false,
+        }
+    }
+}
+
+impl<A: CollectionApi> CollectionWatch<A> {
+    /// Delivers a change that the session has returned.
+    pub(super) async fn deliver_received(
+        &self,
+        handing: &mut Delivering,
+        change: Change,
+        query: Option<Query>,
+        receipt: Receipt,
+    ) -> Flow {
+        let delivery = self.delivery(change, receipt.writer(), None);
+        handing.session.handed_over(receipt);
+        self.deliver(handing, delivery, query).await
+    }
+
+    pub(super) fn delivery(
+        &self,
+        change: Change,
+        writer: Writer,
+        recovered: Option<Recovered>,
+    ) -> Delivery {
+        Delivery {
+            target: self.target.clone(),
+            collection: self.collection.clone(),
+            change,
+            author: Author::Operator,
+            writer,
+            recovered,
+        }
+    }
+
+    /// Passes a change on, at once or when its author is known. Waits only while too much is held or in flight.
+    pub(super) async fn deliver(
+        &self,
+        handing: &mut Delivering,
+        delivery: Delivery,
+        query: Option<Query>,
+    ) -> Flow {
+        let ticket = handing.unaccepted.insert(&delivery.change, Instant::now());
+        self.publish_cursor(handing);
+        // The applier's writes are not committed, so they wait for no audit event.
+        let query = query.filter(|_| delivery.writer != Writer::Applier);
+        let Some(author) = self.author.look_up(query, &self.cancel) else {
+            return self.send(handing, (delivery, ticket)).await;
+        };
+        handing.held.push(delivery, ticket, author);
+        while handing.held.is_full() {
+            self.advance(handing).await?;
+        }
+        Ok(())
+    }
+
+    /// Hands a change to the sink, and returns before it is accepted unless too many are in flight.
+    pub(super) async fn send(
+        &self,
+        handing: &mut Delivering,
+        (delivery, ticket): (Delivery, Ticket),
+    ) -> Flow {
+        let id = delivery.object_id().clone();
+        let acceptance = self.hand_over(self.sink.enqueue(delivery)).await?;
+        handing.held.released(&id);
+        handing
+            .in_flight
+            .push_back(acceptance.0.map(move |handed| (handed, ticket)).boxed());
+        if handing.in_flight.len() >= MAX_IN_FLIGHT {
+            self.oldest_accepted(handing).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until everything that was held or delivered is accepted.
+    pub(super) async fn all_accepted(&self, handing: &mut Delivering) -> Flow {
+        while !handing.in_flight.is_empty() || !handing.held.is_empty() {
+            if let Err(ended) = self.advance(handing).await {
+                self.flush(&mut handing.held);
+                return Err(ended);
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until one change is accepted or gets its author.
+    async fn advance(&self, handing: &mut Delivering) -> Flow {
+        tokio::select! {
+            biased;
+            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
+            Some(handed) = handing.in_flight.next() => self.conclude(handing, handed),
+            Some(held) = handing.held.next() => self.send(handing, held).await,
+        }
+    }
+
+    /// Gives the sink as much of what is held as it takes without waiting, since waiting could put a change behind the
+    /// snapshot of the next watch. That watch recovers the rest.
+    fn flush(&self, held: &mut Held) {
+        let all = async {
+            while let Some((delivery, _)) = held.next().await {
+                let id = delivery.object_id().clone();
+                drop(self.sink.enqueue(delivery).await);
+                held.released(&id);
+            }
+        };
+        tokio::task::unconstrained(all).now_or_never();
+    }
+
+    async fn oldest_accepted(&self, handing: &mut Delivering) -> Flow {
+        tokio::select! {
+            biased;
+            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
+            Some(handed) = handing.in_flight.next() => self.conclude(handing, handed),
+            else => Ok(()),
+        }
+    }
+
+    pub(super) fn conclude(
+        &self,
+        handing: &mut Delivering,
+        (handed, ticket): (Handover, Ticket),
+    ) -> Flow {
+        self.check(handed)?;
+        handing.session.accepted_one();
+        handing.unaccepted.remove(ticket);
+        self.publish_cursor(handing);
+        self.metrics.event(EventOutcome::Routed);
+        Ok(())
+    }
+
+    pub(super) fn publish_cursor(&self, handing: &Delivering) {
+        let behind = handing
+            .unaccepted
+            .oldest_deletion()
+            .map(|deletion| deletion.saturating_sub(1));
+        let version = handing
+            .session
+            .reached()
+            .map(|reached| behind.map_or(reached, |behind| behind.min(reached)));
+        self.cursor.send_if_modified(|cursor| {
+            if version.is_some() && version != cursor.version {
+                (cursor.version, cursor.at) = (version, (self.clock)().wall);
+            }
+            // Only saves wait for a change; the checkpoints poll.
+            let before =
+                std::mem::replace(&mut cursor.oldest_unaccepted, handing.unaccepted.oldest());
+            before != cursor.oldest_unaccepted
+        });
+    }
+
+    /// Adds the digest of the objects, if they are those at the cursor.
+    pub(super) fn publish_last_cursor(&self, handing: &Delivering) {
+        if handing.session.reached().is_some() && handing.unaccepted.oldest_deletion().is_none() {
+            let objects = Some(handing.session.memory().digest());
+            self.cursor.send_modify(|cursor| cursor.objects = objects);
+        }
+    }
+
+    pub(super) async fn deliver_snapshot(
+        &self,
+        handing: &mut Delivering,
+        set: ObjectSet,
+        resource_version: String,
+        receipt: Receipt,
+        history: HistoryOutcome,
+    ) -> Flow {
+        if let Some(count) = set.left_out.get("cluster_generated") {
+            tracing::info!(
+                git_target = %self.target, collection = %self.collection, count,
+                "left out cluster-generated objects"
+            );
+        }
+        if let Some(count) = set.left_out.get("other_applier") {
+            tracing::info!(
+                git_target = %self.target, collection = %self.collection, count,
+                "left out objects that belong to another applier"
+            );
+            self.metrics.ownership_conflicts(*count);
+        }
+        let left_out = set.left_out;
+        // A snapshot overwrites commits that are not applied yet, so none is delivered without need.
+        if !(handing.is_verifying && history.is_delivered) {
+            let snapshot = Snapshot {
+                target: self.target.clone(),
+                collection: self.collection.clone(),
+                served: Arc::clone(&self.served),
+                objects: set.objects,
+                protected: set.protected,
+                resource_version,
+                gap: history.gap,
+            };
+            let handed = self.hand_over(self.sink.snapshot(snapshot)).await?;
+            self.check(handed)?;
+        }
+        handing.session.accepted(receipt);
+        (handing.resume, handing.is_verifying) = (Vec::new(), false);
+        self.cursor.send_modify(|cursor| cursor.gap = history.gap);
+        self.publish_cursor(handing);
+        self.progress.snapshot(left_out);
+        self.progress.streaming();
+        Ok(())
+    }
+
+    /// Waits until the sink has taken something, and shows when it takes nothing at all.
+    async fn hand_over<T>(&self, mut handover: BoxFuture<'_, T>) -> Flow<T> {
+        let before = self.progress.state();
+        let mut check = tokio::time::interval(INTAKE_CHECK);
+        let handed = loop {
+            tokio::select! {
+                biased;
+                () = self.cancel.cancelled() => {
+                    self.metrics.event(EventOutcome::Shutdown);
+                    return Err(Ended::ForGood(WatchEnd::Stopped));
+                }
+                handed = &mut handover => break handed,
+                _ = check.tick() => if self.sink.intake_paused() {
+                    self.progress.paused((self.clock)().wall);
+                },
+            }
+        };
+        self.progress.set(before);
+        Ok(handed)
+    }
+
+    fn check(&self, handed: Handover) -> Flow {
+        match handed {
+            Handover::Accepted => Ok(()),
+            Handover::Closed => {
+                self.metrics.event(EventOutcome::RouteFailed);
+                Err(Ended::ForGood(WatchEnd::BranchGone))
+            }
+        }
+    }
+}

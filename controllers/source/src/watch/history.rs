@@ -1,0 +1,313 @@
+//! Reads the events between an earlier resourceVersion and a snapshot, before the snapshot is delivered.
+//!
+//! A snapshot cannot show that an object was deleted, or who changed it. A watch that was running knows what it has
+//! delivered, so it processes those events like live ones. A new watch does not, so it takes only the deletions of
+//! objects that are still absent, and leaves everything else to the snapshot.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use attribution::Query;
+use model::fields::classify_removal;
+use model::{Change, Collection, Delivery, Gap, Millis, Recovered, ResourceId, Uid, Writer};
+use serde_json::{Map, Value};
+use tokio::time::Instant;
+
+use super::classify::Classified;
+use super::connection::{CollectionApi, EventStream, HISTORY_SECONDS};
+use super::deliver::Delivering;
+use super::memory::Memory;
+use super::run::{CollectionWatch, Ended, Flow, SILENCE_MARGIN};
+use super::session::{Receipt, WatchEvent};
+use crate::api_error::ApiErrorKind;
+use crate::checkpoint::ResumePoint;
+use crate::metrics::Recovery;
+
+/// How many requests may fail before the history counts as unavailable.
+const MAX_FAILURES: u32 = 3;
+/// A stream that ends sooner than this was cut off.
+const SHORTEST_STREAM: Duration = Duration::from_secs(HISTORY_SECONDS as u64 - 1);
+
+/// What the history means for the snapshot.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct HistoryOutcome {
+    /// Whether the sink already has every object in the state of the snapshot.
+    pub(super) is_delivered: bool,
+    pub(super) gap: Option<Gap>,
+}
+
+/// One read of a range of events.
+struct History {
+    /// The resourceVersion up to which the range is read.
+    read: u64,
+    until: u64,
+    /// The open stream, with when and where it began.
+    stream: Option<(EventStream, Instant, u64)>,
+    failures: u32,
+    is_unavailable: bool,
+}
+
+impl History {
+    /// A range that is not numeric, or that runs backwards as after a restore of etcd, is unavailable.
+    fn between(after: Option<u64>, until: Option<u64>) -> Self {
+        let range = after.zip(until).filter(|(after, until)| after <= until);
+        let (read, until) = range.unwrap_or_default();
+        Self {
+            read,
+            until,
+            stream: None,
+            failures: 0,
+            is_unavailable: range.is_none(),
+        }
+    }
+}
+
+/// The first event of each absent object's last deletion.
+type Deletions = BTreeMap<ResourceId, (Option<Uid>, Delivery, Option<Query>)>;
+
+impl<A: CollectionApi> CollectionWatch<A> {
+    /// Delivers what happened before the snapshot of this receipt, and waits until it is accepted.
+    pub(super) async fn read_history(
+        &self,
+        handing: &mut Delivering,
+        receipt: &Receipt,
+        resource_version: &str,
+    ) -> Flow<HistoryOutcome> {
+        let Some(listed) = receipt.listed() else {
+            return Ok(HistoryOutcome::default());
+        };
+        let until = resource_version.parse().ok();
+        let outcome = match handing.session.rewind() {
+            Some(cursor) => {
+                self.catch_up(
+                    handing,
+                    listed,
+                    History::between(cursor.parse().ok(), until),
+                )
+                .await?
+            }
+            None => self.recover_deletions(handing, listed, until).await?,
+        };
+        self.all_accepted(handing).await?;
+        Ok(outcome)
+    }
+
+    /// Processes events until the session has what the snapshot has.
+    async fn catch_up(
+        &self,
+        handing: &mut Delivering,
+        listed: &Memory,
+        mut history: History,
+    ) -> Flow<HistoryOutcome> {
+        let interrupted_at = self.cursor.borrow().at;
+        let mut different = handing.session.memory().differences(listed);
+        while !different.is_empty()
+            && let Some(event) = self.next_in(&mut history, handing).await?
+        {
+            let id = self.identity(&event);
+            self.handle_live(handing, event).await?;
+            match id {
+                Some(id) if handing.session.memory().agrees_with(listed, &id) => {
+                    different.remove(&id);
+                }
+                id => different.extend(id),
+            }
+        }
+        let has_vanished = different.iter().any(|id| !listed.contains(id));
+        Ok(HistoryOutcome {
+            is_delivered: different.is_empty(),
+            gap: has_vanished.then(|| self.gap_since(interrupted_at)),
+        })
+    }
+
+    /// Delivers the deletions since the checkpoints of earlier watches.
+    async fn recover_deletions(
+        &self,
+        handing: &mut Delivering,
+        listed: &Memory,
+        until: Option<u64>,
+    ) -> Flow<HistoryOutcome> {
+        let mut gaps = Vec::new();
+        let mut deletions = Deletions::new();
+        for point in handing.resume.clone() {
+            let checkpoint = &point.checkpoint;
+            gaps.extend(checkpoint.gap);
+            if checkpoint.objects == Some(listed.digest()) {
+                continue;
+            }
+            let history = History::between(checkpoint.published, until);
+            if !self
+                .find_deletions(handing, &point, listed, history, &mut deletions)
+                .await?
+            {
+                gaps.push(self.gap_since(checkpoint.at));
+                // The later part may still be there, and the journal may have the earlier one.
+                let history = History::between(checkpoint.accepted, until);
+                self.find_deletions(handing, &point, listed, history, &mut deletions)
+                    .await?;
+            }
+        }
+        let mut deletions = Vec::from_iter(deletions.into_values());
+        deletions
+            .sort_by_key(|(_, delivery, _)| delivery.change.resource_version().parse::<u64>().ok());
+        if !deletions.is_empty() {
+            tracing::info!(
+                git_target = %self.target, collection = %self.collection, count = deletions.len(),
+                "recovered deletions from the watch history"
+            );
+        }
+        for (_, delivery, query) in deletions {
+            self.deliver(handing, delivery, query).await?;
+        }
+        Ok(HistoryOutcome {
+            is_delivered: false,
+            gap: Gap::covering(gaps),
+        })
+    }
+
+    /// Adds the deletions of objects that the snapshot lacks. Returns whether the whole range was available.
+    async fn find_deletions(
+        &self,
+        handing: &mut Delivering,
+        point: &ResumePoint,
+        listed: &Memory,
+        mut history: History,
+        deletions: &mut Deletions,
+    ) -> Flow<bool> {
+        while let Some(event) = self.next_in(&mut history, handing).await? {
+            let query = self.query(&event).map(Query::recovered);
+            let id = self.identity(&event).filter(|id| !listed.contains(id));
+            let (Some(id), Some((mut value, is_deleted))) = (id, object_of(event)) else {
+                continue;
+            };
+            let metadata = value.get_mut("metadata").and_then(Value::as_object_mut);
+            let is_terminating =
+                metadata.is_some_and(|it| it.remove("deletionTimestamp").is_some());
+            let is_deletion =
+                (is_deleted || is_terminating) && selects(&point.collection, &id, &value);
+            match handing.session.classify(value) {
+                Classified::Wanted(object) if is_deletion => {
+                    let uid = object.uid().cloned();
+                    if deletions.get(&id).is_some_and(|(known, ..)| *known == uid) {
+                        continue;
+                    }
+                    let change = Change::Remove {
+                        id: id.clone(),
+                        served: Arc::clone(&self.served),
+                        resource_version: object.resource_version().to_owned(),
+                    };
+                    let writer = self
+                        .applier
+                        .as_ref()
+                        .map_or(Writer::User, |_| classify_removal(&object));
+                    let recovered = Recovered {
+                        since: point.checkpoint.commit.clone(),
+                    };
+                    deletions.insert(
+                        id,
+                        (uid, self.delivery(change, writer, Some(recovered)), query),
+                    );
+                }
+                // The object exists again, if only as one that is left out.
+                _ if !is_deleted && !is_terminating => drop(deletions.remove(&id)),
+                _ => {}
+            }
+        }
+        Ok(!history.is_unavailable)
+    }
+
+    /// Returns the next event of an object, or `None` at the end of the range or once it is unavailable.
+    async fn next_in(
+        &self,
+        history: &mut History,
+        handing: &mut Delivering,
+    ) -> Flow<Option<WatchEvent>> {
+        while history.read < history.until && !history.is_unavailable {
+            let ended = match self.next_of_stream(history, handing).await {
+                Ok(event) => {
+                    let version = event.version().unwrap_or(history.read);
+                    history.read = history.read.max(version);
+                    if version <= history.until && !matches!(event, WatchEvent::Bookmark { .. }) {
+                        return Ok(Some(event));
+                    }
+                    continue;
+                }
+                Err(ended) => ended,
+            };
+            match (ended, history.stream.take()) {
+                (Ended::Closed, Some((_, _, began))) if began < history.read => {}
+                // A server without bookmarks just has nothing more.
+                (Ended::Closed, Some((_, opened_at, _)))
+                    if opened_at.elapsed() >= SHORTEST_STREAM =>
+                {
+                    break;
+                }
+                (Ended::ApiError(error), _) if error.kind == ApiErrorKind::Expired => {
+                    history.is_unavailable = true;
+                }
+                (Ended::Closed | Ended::ApiError(_), _) => {
+                    history.failures += 1;
+                    history.is_unavailable = history.failures >= MAX_FAILURES;
+                    self.wait(self.settings.reconnect_delay).await?;
+                }
+                (ended @ (Ended::ForGood(_) | Ended::ResyncWanted), _) => return Err(ended),
+            }
+        }
+        Ok(None)
+    }
+
+    async fn next_of_stream(
+        &self,
+        history: &mut History,
+        handing: &mut Delivering,
+    ) -> Flow<WatchEvent> {
+        let (stream, ..) = match &mut history.stream {
+            Some(open) => open,
+            closed @ None => {
+                self.metrics.recovered(Recovery::History);
+                let stream = self.answer(self.api.history(history.read)).await?;
+                closed.insert((stream, Instant::now(), history.read))
+            }
+        };
+        self.next(stream, handing, SILENCE_MARGIN).await
+    }
+
+    fn identity(&self, event: &WatchEvent) -> Option<ResourceId> {
+        let (WatchEvent::Added(object)
+        | WatchEvent::Modified(object)
+        | WatchEvent::Deleted(object)) = event
+        else {
+            return None;
+        };
+        let text = |key| object.get("metadata")?.get(key)?.as_str();
+        let namespace = text("namespace").filter(|_| self.served.namespaced);
+        Some(ResourceId {
+            type_id: self.served.type_id.clone(),
+            namespace: namespace.map(model::Namespace::new).transpose().ok()?,
+            name: model::ObjectName::new(text("name")?).ok()?,
+        })
+    }
+
+    fn gap_since(&self, from: Millis) -> Gap {
+        let to = (self.clock)().wall;
+        Gap {
+            from: from.min(to),
+            to,
+        }
+    }
+}
+
+/// Returns the object of an event, and whether the event is `DELETED`.
+fn object_of(event: WatchEvent) -> Option<(Map<String, Value>, bool)> {
+    match event {
+        WatchEvent::Added(object) | WatchEvent::Modified(object) => Some((object, false)),
+        WatchEvent::Deleted(object) => Some((object, true)),
+        WatchEvent::Bookmark { .. } => None,
+    }
+}
+
+fn selects(collection: &Collection, id: &ResourceId, object: &Map<String, Value>) -> bool {
+    let label = |key: &str| object.get("metadata")?.get("labels")?.get(key)?.as_str();
+    collection.holds(id) && collection.selector.matches(label)
+}
