@@ -22,7 +22,7 @@ words! {
         CommitRequestsServed = "CommitRequestsServed",
         /// Sensitive resources can be encrypted.
         EncryptionConfigured = "EncryptionConfigured",
-        /// Accepted changes are stored on disk until they are pushed.
+        /// Every unpushed change is stored in the journal, on disk or in Redis.
         JournalWritten = "JournalWritten",
         /// The GitBranch owns its branch and is ready.
         GitBranchReady = "GitBranchReady",

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::columns::Column;
+use crate::conditions::ConditionType;
 use crate::grants::BranchWriterGrant;
 use crate::references::NamespacedReference;
 use crate::schema;
@@ -20,6 +21,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::text("Branch", ".spec.branch"),
     Column::text("Commit", ".status.remote.commit"),
     Column::READY,
+    Column::status("Journal", ConditionType::JournalWritten),
     Column::REASON.wide(),
     Column::text("Repository", ".status.repository").wide(),
     Column::number("Targets", ".status.gitTargetCount").wide(),
