@@ -172,8 +172,10 @@ pub enum IntakeState {
 pub enum JournalState {
     /// The journal is disabled.
     Off,
-    /// Every accepted change is journaled.
+    /// The journal's store has confirmed every accepted change that is not settled.
     Healthy,
+    /// The store works, but lacks changes of sensitive objects because there is no key to encrypt them.
+    Unkeyed,
     /// Reading the previous writer's journal is taking too long; writes are blocked until it finishes.
     Unread {
         /// When this was first reported.

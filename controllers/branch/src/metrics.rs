@@ -327,7 +327,7 @@ fn gauges(registrar: &mut Registrar, directory: &DirectoryReader) -> Result<(), 
         })
     })?;
     gauge(JOURNAL_FAILING, |view| match view.journal {
-        JournalState::Off | JournalState::Healthy => Some(0.0),
+        JournalState::Off | JournalState::Healthy | JournalState::Unkeyed => Some(0.0),
         JournalState::Unread { .. } | JournalState::Failing { .. } => Some(1.0),
     })?;
     gauge(NEXT_RETRY, |view| match view.publication {

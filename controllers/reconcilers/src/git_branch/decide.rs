@@ -279,15 +279,21 @@ fn journal(observed: &Observed, set: &mut ConditionSet) {
                 times::text(*since)
             ),
         ),
-        (Some(JournalState::Healthy), Some(Err(problem))) => (
+        (Some(JournalState::Healthy | JournalState::Unkeyed), Some(Err(problem))) => (
             ConditionStatus::False,
             Reason::SecretMalformed,
             format!("changes of sensitive objects are not kept: {problem}"),
         ),
+        (Some(JournalState::Unkeyed), _) => (
+            ConditionStatus::False,
+            Reason::SecretMalformed,
+            "changes of sensitive objects are not kept until the branch writer has their key"
+                .to_owned(),
+        ),
         (Some(JournalState::Healthy), _) => (
             ConditionStatus::True,
             Reason::Succeeded,
-            "accepted changes are kept on the disk until they are published".to_owned(),
+            "accepted changes are kept in the journal until they are published".to_owned(),
         ),
     };
     let shown = ConditionType::JournalWritten.as_str();

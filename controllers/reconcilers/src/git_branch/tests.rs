@@ -447,6 +447,14 @@ fn a_journal_that_fails_is_told_and_holds_nothing_up() {
     let (status, reason, _) = journal(&observed).unwrap();
     assert_eq!((status.as_str(), reason.as_str()), ("True", "Succeeded"));
 
+    let mut unkeyed = view(Publication::Healthy);
+    unkeyed.journal = JournalState::Unkeyed;
+    let unkeyed = Observed {
+        view: Some(Arc::new(unkeyed)),
+        ..holds()
+    };
+    assert_eq!(journal(&unkeyed).unwrap().0, "False");
+
     observed.journal_key = Some(Err("the Secret is empty".to_owned()));
     let (status, reason, message) = journal(&observed).unwrap();
     assert_eq!(
