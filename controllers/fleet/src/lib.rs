@@ -6,7 +6,8 @@
 //! Git nor Kubernetes objects.
 //!
 //! [`order`] defines the requests, `placement` assigns targets to actors, `restarts` schedules restarts, `supervisor`
-//! is the main loop, `workers` starts actors, and `stores` manages the branch writers' files on disk.
+//! is the main loop, `workers` starts actors, `stores` manages the branch writers' files on disk, and `term`
+//! chooses their directory.
 
 mod catalogs;
 mod keyring;
@@ -17,6 +18,7 @@ mod restarts;
 mod sink;
 mod stores;
 mod supervisor;
+mod term;
 mod workers;
 
 pub use mirrors::{Mirror, Mirrors};

@@ -1,4 +1,4 @@
-//! Paths of local stores and journals, and removal of unused ones.
+//! Paths of local stores and journals in the directory of a term, and removal of unused ones.
 //!
 //! A journal is a file outside its store's directory, because a damaged store is dropped and fetched again. The journal
 //! is removed when its writer is retired, since the branch may then have another owner. A store is a cache, so losing
@@ -9,43 +9,45 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use branch::journal::Left;
+use branch::journal::FileStore;
 use model::Uid;
+
+use crate::term::Term;
 
 /// Name prefix of a directory that is being removed. No UID starts with it.
 const REMOVED: &str = ".removed-";
 
 /// Returns the directory of all stores.
-fn all(data_dir: &Path) -> PathBuf {
-    data_dir.join("branches")
+pub(crate) fn all(term_dir: &Path) -> PathBuf {
+    term_dir.join("branches")
 }
 
 /// Returns the store directory for a `GitBranch` UID.
-pub(crate) fn of(data_dir: &Path, uid: &Uid) -> PathBuf {
-    all(data_dir).join(uid.as_str())
+pub(crate) fn of(term_dir: &Path, uid: &Uid) -> PathBuf {
+    all(term_dir).join(uid.as_str())
 }
 
 /// Returns the directory of all journals.
-fn journals(data_dir: &Path) -> PathBuf {
-    data_dir.join("journals")
+pub(crate) fn journals(term_dir: &Path) -> PathBuf {
+    term_dir.join("journals")
 }
 
 /// Returns the journal file for a `GitBranch` UID.
-pub(crate) fn journal_of(data_dir: &Path, uid: &Uid) -> PathBuf {
-    journals(data_dir).join(uid.as_str())
+pub(crate) fn journal_of(term_dir: &Path, uid: &Uid) -> PathBuf {
+    journals(term_dir).join(uid.as_str())
 }
 
 /// Renames a retired writer's journal, and its unread journal if there is one. Returns the new paths.
 pub(crate) fn set_journal_aside(
-    data_dir: &Path,
+    term_dir: &Path,
     uid: &Uid,
     incarnation: u64,
 ) -> io::Result<Vec<PathBuf>> {
     let mut aside = Vec::new();
     for kind in ["", ".unread"] {
         let name = format!("{}{kind}", uid.as_str());
-        let to = journals(data_dir).join(format!("{REMOVED}{incarnation}-{name}"));
-        match std::fs::rename(journals(data_dir).join(name), &to) {
+        let to = journals(term_dir).join(format!("{REMOVED}{incarnation}-{name}"));
+        match std::fs::rename(journals(term_dir).join(name), &to) {
             Ok(()) => aside.push(to),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -55,36 +57,41 @@ pub(crate) fn set_journal_aside(
 }
 
 /// Returns whether a leftover is a journal that may contain changes, rather than a store, lock or partial rewrite.
-pub(crate) fn is_journal(data_dir: &Path, path: &Path) -> bool {
+pub(crate) fn is_journal(term_dir: &Path, path: &Path) -> bool {
     let is_beside = path
         .extension()
         .is_some_and(|kind| kind == "lock" || kind == "new");
-    path.parent() == Some(&journals(data_dir)) && !is_beside
+    path.parent() == Some(&journals(term_dir)) && !is_beside
 }
 
-/// Removes every journal of a data directory that no writer uses. Returns how many changes were not settled.
+/// Lists the journals of a term.
+pub(crate) fn journal_files(term_dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut files = leftovers_in(&journals(term_dir), &BTreeSet::new())?;
+    files.retain(|path| is_journal(term_dir, path));
+    Ok(files)
+}
+
+/// Removes every journal that the next term would take over. Returns how many changes were not settled.
 ///
 /// # Errors
 /// Fails if a journal cannot be listed or removed.
 pub fn discard_journals(data_dir: &Path) -> io::Result<u64> {
     let mut unsettled = 0;
-    for path in leftovers_in(&journals(data_dir), &BTreeSet::new())? {
-        if is_journal(data_dir, &path) {
-            unsettled += Left::read(&path).map_or(0, |left| left.unsettled);
-            std::fs::remove_file(path)?;
-        }
+    for path in journal_files(&Term::newest(data_dir)?.directory)? {
+        unsettled += FileStore::summary(&path).map_or(0, |summary| summary.unsettled);
+        std::fs::remove_file(path)?;
     }
     Ok(unsettled)
 }
 
 /// Renames a store and returns its new path; `None` if it does not exist.
 pub(crate) fn set_aside(
-    data_dir: &Path,
+    term_dir: &Path,
     uid: &Uid,
     incarnation: u64,
 ) -> io::Result<Option<PathBuf>> {
-    let aside = all(data_dir).join(format!("{REMOVED}{incarnation}-{}", uid.as_str()));
-    match std::fs::rename(of(data_dir, uid), &aside) {
+    let aside = all(term_dir).join(format!("{REMOVED}{incarnation}-{}", uid.as_str()));
+    match std::fs::rename(of(term_dir, uid), &aside) {
         Ok(()) => Ok(Some(aside)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
@@ -106,9 +113,9 @@ pub(crate) fn remove(path: &Path) {
 
 /// Lists the stores and journals that do not belong to `kept`, including remains of earlier removals. The list is taken
 /// before removal starts, so it excludes any that are created meanwhile.
-pub(crate) fn leftovers(data_dir: &Path, kept: &BTreeSet<Uid>) -> io::Result<Vec<PathBuf>> {
-    let mut leftovers = leftovers_in(&all(data_dir), kept)?;
-    leftovers.extend(leftovers_in(&journals(data_dir), kept)?);
+pub(crate) fn leftovers(term_dir: &Path, kept: &BTreeSet<Uid>) -> io::Result<Vec<PathBuf>> {
+    let mut leftovers = leftovers_in(&all(term_dir), kept)?;
+    leftovers.extend(leftovers_in(&journals(term_dir), kept)?);
     Ok(leftovers)
 }
 

@@ -1,11 +1,11 @@
 //! Running actors and their construction.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use board::{BranchView, Publisher, Reader, SourceView};
 use branch::cycle::{GitContext, Inspection};
-use branch::journal::{FileJournal, Journal, JournalKey, Owner, SharedJournals};
+use branch::journal::{FileStore, Journal, JournalKey, Owner, SharedJournals};
 use branch::shell::Dependencies;
 use branch::{BranchActor, BranchHandle, HostLimiter};
 use source::{SourceHandle, TypeCatalogView};
@@ -20,6 +20,7 @@ use crate::placement::Incarnation;
 use crate::sink::BranchSink;
 use crate::stores;
 use crate::supervisor::Settings;
+use crate::term::{Term, TermError};
 
 /// Journal write timeout in milliseconds, after which changes are accepted without the journal.
 const DISK_TIMEOUT: model::Millis = 30_000;
@@ -37,6 +38,21 @@ pub(crate) struct Lookups {
     pub(crate) shared_journals: Option<SharedJournals>,
     pub(crate) mirrors: Mirrors,
     pub(crate) host_limiter: Arc<HostLimiter>,
+    term: Arc<OnceLock<Term>>,
+}
+
+impl Lookups {
+    /// Returns this process's term, which begins on first use. A standby gets no orders, so it never begins one.
+    pub(crate) fn term(&self, data_dir: &Path) -> Result<&Term, TermError> {
+        if let Some(term) = self.term.get() {
+            return Ok(term);
+        }
+        let term = match &self.fence {
+            Some(fence) => Term::begin(data_dir, fence.as_ref())?,
+            None => Term::newest(data_dir)?,
+        };
+        Ok(self.term.get_or_init(|| term))
+    }
 }
 
 impl Default for Lookups {
@@ -51,6 +67,7 @@ impl Default for Lookups {
                 MAX_SESSIONS_PER_HOST,
                 branch::host_limiter::LONGEST,
             )),
+            term: Arc::default(),
         }
     }
 }
@@ -94,7 +111,10 @@ pub(crate) fn enlist_branch(
     lookups: &Lookups,
     calls: CancellationToken,
 ) -> Result<(BranchActor, BranchSlot), String> {
-    let store = stores::of(&settings.data_dir, &order.uid);
+    let term = lookups
+        .term(&settings.data_dir)
+        .map_err(|error| error.to_string())?;
+    let store = stores::of(&term.directory, &order.uid);
     let git_context = git_context(order, &store, lookups, &calls)?;
     let inspection = Arc::new(Inspection::default());
     let git_context = git_context.inspected_by(Arc::clone(&inspection));
@@ -114,7 +134,7 @@ pub(crate) fn enlist_branch(
             .branch_metrics
             .of(&order.identity.key, &order.provider),
         recorder: settings.recorder.clone(),
-        journal: Some(journal(order, settings, lookups, journal_key.reader())),
+        journal: Some(journal(order, term, lookups, journal_key.reader())),
         disk_timeout: DISK_TIMEOUT,
         sensitivity: settings.source.sensitivity.clone(),
         host_limiter: Arc::clone(&lookups.host_limiter),
@@ -147,21 +167,24 @@ pub(crate) fn enlist_branch(
 
 fn journal(
     order: &BranchOrder,
-    settings: &Settings,
+    term: &Term,
     lookups: &Lookups,
     key: Reader<Option<JournalKey>>,
-) -> Box<dyn Journal> {
+) -> Journal {
     let owner = Owner {
         uid: order.uid.clone(),
         provider_uid: order.provider_uid.clone(),
         repository: order.identity.repository.clone(),
         branch: order.identity.branch.clone(),
     };
-    if let Some(journals) = &lookups.shared_journals {
-        return Box::new(journals.open(owner, key));
-    }
-    let path = stores::journal_of(&settings.data_dir, &order.uid);
-    Box::new(FileJournal::with_key_of(&path, owner, key))
+    let store = match &lookups.shared_journals {
+        Some(journals) => journals.open(&order.uid),
+        None => Box::new(FileStore::new(&stores::journal_of(
+            &term.directory,
+            &order.uid,
+        ))),
+    };
+    Journal::new(owner, key, store)
 }
 
 fn git_context(

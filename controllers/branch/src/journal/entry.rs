@@ -3,15 +3,15 @@
 //! A change of a sensitive object is encrypted as a whole, including its digests; only its number is in plain text. A
 //! delete carries no content and is written like any other record.
 
-use std::borrow::Cow;
-
 use machine::save::AcceptedSave;
-use model::{Change, Delivery, FolderPath, Millis};
+use model::{Change, Delivery};
 use rand::Rng as _;
 use serde::{Deserialize, Serialize};
 
-use super::file::Owner;
-use super::{DeliveryNumber, Entry, JournalKey, RecoveredDelivery, Sent, Settled};
+use super::{
+    DeliveryNumber, EncodedRecord, JournalKey, Numbers, Owner, RecoveredDelivery, Sent, Settled,
+    Settlement,
+};
 
 /// Record kinds. A number is never reused.
 const OWNER: u8 = 1;
@@ -26,15 +26,15 @@ pub(super) const VERSION: u32 = 1;
 
 /// The first record: the format version and the journal's owner.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Header<'a> {
+pub(super) struct Header {
     pub(super) version: u32,
-    pub(super) owner: Cow<'a, Owner>,
+    pub(super) owner: Owner,
 }
 
 /// A record, read back.
 #[derive(Debug)]
 pub(super) enum Record {
-    Header(Header<'static>),
+    Header(Header),
     Accepted(Box<RecoveredDelivery>),
     Save(AcceptedSave),
     Sent(Sent),
@@ -45,53 +45,54 @@ pub(super) enum Record {
     Unreadable,
 }
 
-#[derive(Serialize)]
-struct AcceptedAsWritten<'a> {
-    number: DeliveryNumber,
-    folder: Option<&'a FolderPath>,
-    arrived: Millis,
-    delivery: &'a Delivery,
+pub(super) fn header(owner: &Owner) -> EncodedRecord {
+    let (version, owner) = (VERSION, owner.clone());
+    plain(OWNER, &Header { version, owner })
 }
 
-/// Returns kind and bytes of the first record.
-pub(super) fn header(owner: &Owner) -> (u8, Vec<u8>) {
-    let owner = Cow::Borrowed(owner);
-    let version = VERSION;
-    (OWNER, json(&Header { version, owner }))
-}
-
-/// Returns kind and bytes of a record; `None` when it would have to be encrypted and there is no key.
-pub(super) fn encode(entry: &Entry<'_>, key: Option<&JournalKey>) -> Option<(u8, Vec<u8>)> {
-    match entry {
-        Entry::Accepted {
-            number,
-            folder,
-            arrived,
-            delivery,
-        } => {
-            let written = AcceptedAsWritten {
-                number: *number,
-                folder: folder.as_ref(),
-                arrived: *arrived,
-                delivery,
-            };
-            if !holds_secrets(delivery) {
-                return Some((ACCEPTED, json(&written)));
-            }
-            let plain = zeroize::Zeroizing::new(json(&written));
-            let place = number.0.to_le_bytes();
-            let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
-            let encrypted = key?.encrypt(&plain, &place, &mut random);
-            Some((ACCEPTED_ENCRYPTED, [place.as_slice(), &encrypted].concat()))
-        }
-        Entry::Save(save) => Some((SAVE, json(save))),
-        Entry::Sent(sent) => Some((SENT, json(sent))),
-        Entry::Settled(settled) => Some((SETTLED, json(settled))),
+/// Returns `None` for a change that must be encrypted if there is no key.
+pub(super) fn accepted(
+    write: &RecoveredDelivery,
+    key: Option<&JournalKey>,
+) -> Option<EncodedRecord> {
+    if !holds_secrets(&write.delivery) {
+        return Some(plain(ACCEPTED, write));
     }
+    let key = key?;
+    let plaintext = zeroize::Zeroizing::new(json(write));
+    let number = write.number.0.to_le_bytes();
+    let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
+    let encrypted = key.encrypt(&plaintext, &number, &mut random);
+    Some(
+        [&[ACCEPTED_ENCRYPTED], number.as_slice(), &encrypted]
+            .concat()
+            .into(),
+    )
+}
+
+pub(super) fn save(save: &AcceptedSave) -> EncodedRecord {
+    plain(SAVE, save)
+}
+
+pub(super) fn sent(sent: &Sent) -> EncodedRecord {
+    plain(SENT, sent)
+}
+
+pub(super) fn settled(numbers: Numbers) -> EncodedRecord {
+    // The format requires the field, but no reader uses it.
+    let how = Settlement::Published;
+    plain(SETTLED, &Settled { numbers, how })
+}
+
+fn plain(kind: u8, value: &impl Serialize) -> EncodedRecord {
+    [&[kind], json(value).as_slice()].concat().into()
 }
 
 /// Reads a record.
-pub(super) fn decode(kind: u8, bytes: &[u8], key: Option<&JournalKey>) -> Record {
+pub(super) fn decode(record: &[u8], key: Option<&JournalKey>) -> Record {
+    let Some((&kind, bytes)) = record.split_first() else {
+        return Record::Unreadable;
+    };
     let read = match kind {
         OWNER => serde_json::from_slice(bytes).ok().map(Record::Header),
         ACCEPTED => serde_json::from_slice(bytes).ok().map(Record::Accepted),

@@ -7,17 +7,16 @@ use std::ops::Range;
 
 const MARK: [u8; 4] = *b"\xf7grj";
 /// Mark, length and checksum.
-const HEAD: usize = 12;
+pub(super) const HEAD: usize = 12;
 /// Longer records are treated as damage; the largest Kubernetes object is far smaller.
 const LONGEST: usize = 64 << 20;
 
 /// The position of one record in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Frame {
-    pub(super) kind: u8,
-    /// Byte range of the body.
-    pub(super) body: Range<usize>,
-    /// Byte range of the whole record.
+    /// Byte range of the kind and the body.
+    pub(super) record: Range<usize>,
+    /// Byte range of the whole frame.
     pub(super) span: Range<usize>,
 }
 
@@ -33,17 +32,15 @@ pub(super) struct Reading {
 }
 
 /// Appends a record.
-pub(super) fn put(into: &mut Vec<u8>, kind: u8, body: &[u8]) {
-    let length = u32::try_from(body.len() + 1).unwrap_or(u32::MAX);
+pub(super) fn put(into: &mut Vec<u8>, record: &[u8]) {
+    let length = u32::try_from(record.len()).unwrap_or(u32::MAX);
     let mut checked = crc32fast::Hasher::new();
     checked.update(&length.to_le_bytes());
-    checked.update(&[kind]);
-    checked.update(body);
+    checked.update(record);
     into.extend_from_slice(&MARK);
     into.extend_from_slice(&length.to_le_bytes());
     into.extend_from_slice(&checked.finalize().to_le_bytes());
-    into.push(kind);
-    into.extend_from_slice(body);
+    into.extend_from_slice(record);
 }
 
 /// Reads all intact records.
@@ -83,8 +80,7 @@ fn frame_at(bytes: &[u8], at: usize) -> Option<Frame> {
     found.update(checked);
     let intact = found.finalize().to_le_bytes() == *checksum;
     intact.then(|| Frame {
-        kind: checked[0],
-        body: at + HEAD + 1..at + HEAD + size,
+        record: at + HEAD..at + HEAD + size,
         span: at..at + HEAD + size,
     })
 }
@@ -95,24 +91,22 @@ mod tests {
 
     use super::*;
 
-    fn written(records: &[(u8, Vec<u8>)]) -> Vec<u8> {
+    fn written(records: &[Vec<u8>]) -> Vec<u8> {
         let mut file = Vec::new();
-        for (kind, body) in records {
-            put(&mut file, *kind, body);
+        for record in records {
+            put(&mut file, record);
         }
         file
     }
 
-    fn found(file: &[u8]) -> Vec<(u8, Vec<u8>)> {
+    fn found(file: &[u8]) -> Vec<Vec<u8>> {
         let frames = read(file).frames.into_iter();
-        frames
-            .map(|frame| (frame.kind, file[frame.body].to_vec()))
-            .collect()
+        frames.map(|frame| file[frame.record].to_vec()).collect()
     }
 
-    fn records() -> impl Strategy<Value = Vec<(u8, Vec<u8>)>> {
-        let body = proptest::collection::vec(any::<u8>(), 0..40);
-        proptest::collection::vec((any::<u8>(), body), 0..12)
+    fn records() -> impl Strategy<Value = Vec<Vec<u8>>> {
+        let record = proptest::collection::vec(any::<u8>(), 1..40);
+        proptest::collection::vec(record, 0..12)
     }
 
     proptest! {
@@ -149,9 +143,7 @@ mod tests {
 
     #[test]
     fn a_file_that_was_cut_holds_every_record_before_the_cut() {
-        let records: Vec<_> = (0..5_u8)
-            .map(|n| (n, vec![n; usize::from(n) * 3]))
-            .collect();
+        let records: Vec<_> = (0..5_u8).map(|n| vec![n; usize::from(n) * 3 + 1]).collect();
         let file = written(&records);
         let ends: Vec<_> = read(&file)
             .frames

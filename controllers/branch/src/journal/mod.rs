@@ -1,18 +1,18 @@
-//! The write-ahead log that keeps every accepted write on disk until it is published or refused.
+//! The write-ahead log that keeps every accepted write until it is published or refused.
 //!
-//! The journal stores what neither the local store nor a cluster replay can restore: the author of each change, and
-//! which commits were in flight when the process ended. It makes no decisions. The shell appends an [`Entry`] before
-//! acknowledging a write, before sending the first byte of a pack, and when a write is settled. After a restart, the
-//! state machine receives the result of [`Journal::recover`].
+//! The journal keeps what neither the local store nor a cluster replay can restore: the author of each change, and
+//! which commits were in flight when the process ended. It makes no decisions. Snapshots are not journaled: a restarted
+//! watch delivers a newer one, and their author is the operator.
 //!
-//! Snapshots are not journaled: a restarted watch delivers a newer one, and their author is the operator.
-//!
-//! `frame` handles record framing and damage, `entry` encodes records and encrypts sensitive content,
-//! [`file`](mod@file) is the on-disk implementation, and [`shared`] the one for a store that all replicas reach.
+//! The [`Log`] is in memory, sees every [`Entry`] and cannot fail. A [`Store`] is a copy of it, in a
+//! [`file`](mod@file) or [`shared`] by all replicas. [`Journal::flush`] sends the store the next numbered [`Update`],
+//! and rewrites a store that does not have the previous one. `entry` encodes records and encrypts sensitive content;
+//! `frame` delimits them in a file.
 
 mod entry;
 pub mod file;
 mod frame;
+mod log;
 pub mod shared;
 #[cfg(test)]
 mod tests;
@@ -20,48 +20,128 @@ mod tests;
 use std::io;
 use std::path::PathBuf;
 
+use board::Reader;
 use machine::save::AcceptedSave;
-use model::{Delivery, FolderPath, Millis};
+use model::{BranchName, Delivery, FolderPath, Millis, RepositoryId, Uid};
+use serde::{Deserialize, Serialize};
 
-pub use file::{FileJournal, Left, Owner};
+pub use file::FileStore;
+pub use log::{EncodedRecord, Log, RecordId, Summary, Update};
 pub use machine::journal::*;
 pub use shared::SharedJournals;
 pub use sops::JournalKey;
 
-/// Stores accepted writes until they are settled. Owned exclusively by one writer.
-pub trait Journal: Send + 'static {
-    /// Reads the unsettled writes of a previous writer and prepares for appending. Called once, before other methods.
-    fn recover(&mut self) -> Recovered;
-
-    /// Appends the entries in order. With [`Durability::Synced`] they survive a system crash once this returns.
+/// A durable copy of one log. Calls block.
+pub trait Store: Send + 'static {
+    /// Shuts the previous writer out and returns its records in order. Adds a message to `losses` for any damage.
     ///
     /// # Errors
-    /// Fails if they may not be durable. Nothing can be appended until [`repair`](Self::repair) succeeds.
-    fn append(
-        &mut self,
-        entries: &[Entry<'_>],
-        durability: Durability,
-    ) -> Result<Appended, JournalError>;
+    /// Fails if the store cannot be read.
+    fn load(&mut self, losses: &mut Vec<String>) -> Result<Vec<EncodedRecord>, JournalError>;
 
-    /// Remembers the pushes and settlements among entries that could not be appended, until [`repair`](Self::repair)
-    /// succeeds. Settled writes are removed at once if that needs no disk space, so that a later writer cannot publish
-    /// them again over newer changes that were never journaled.
-    fn note_unwritten(&mut self, entries: &[Entry<'_>]);
-
-    /// Restores a failed or removed journal, keeping the unsettled writes that are still readable.
+    /// Applies an update on top of the previous one. Returns `false` if the store needs a rewrite instead.
     ///
     /// # Errors
-    /// Fails while the cause persists.
-    fn repair(&mut self) -> Result<(), JournalError>;
+    /// Fails if the update may not be durable.
+    fn append(&mut self, update: &Update) -> Result<bool, JournalError>;
 
-    /// Compacts the journal once enough records are settled.
+    /// Atomically replaces the content with an update that has all records.
     ///
     /// # Errors
-    /// Fails as [`append`](Self::append) does.
-    fn tidy(&mut self) -> Result<(), JournalError>;
+    /// Fails if the update may not be durable.
+    fn rewrite(&mut self, update: &Update) -> Result<(), JournalError>;
+
+    /// Drops all records of a store that cannot be rewritten, if that is possible.
+    fn clear(&mut self) {}
 }
 
-/// A record to append.
+/// A log and its store.
+pub struct Journal {
+    log: Log,
+    store: Box<dyn Store>,
+    /// Whether the store has confirmed the log's last update.
+    is_confirmed: bool,
+    /// The newest write that the store is known to have.
+    newest_stored: Option<DeliveryNumber>,
+}
+
+impl Journal {
+    /// Creates a journal that encrypts with the most recently published key. No I/O happens before
+    /// [`recover`](Self::recover).
+    pub fn new(owner: Owner, key: Reader<Option<JournalKey>>, store: Box<dyn Store>) -> Self {
+        Self {
+            log: Log::new(owner, key),
+            store,
+            is_confirmed: false,
+            newest_stored: None,
+        }
+    }
+
+    /// Returns the log. A clone of it stays usable while a flush blocks.
+    pub fn log(&self) -> &Log {
+        &self.log
+    }
+
+    /// Loads the unsettled writes of the previous writer into the log. Call it once, before anything is recorded.
+    pub fn recover(&mut self) -> Recovered {
+        let mut losses = Vec::new();
+        let (records, error) = match self.store.load(&mut losses) {
+            Ok(records) => (records, None),
+            Err(error) => {
+                // They cannot be published later: by then the branch has newer states.
+                let loss = "the store cannot be read; a resync restores the state of its writes without their authors";
+                losses.push(loss.to_owned());
+                (Vec::new(), Some(error))
+            }
+        };
+        let mut recovered = self.log.load(records);
+        recovered.losses.extend(losses);
+        self.newest_stored = Some(DeliveryNumber(recovered.next.0 - 1));
+        recovered.error = error.or_else(|| self.flush().err());
+        recovered
+    }
+
+    /// Brings the store up to date. Without new entries, this verifies that it still is.
+    ///
+    /// # Errors
+    /// Fails if the store does. The next flush then rewrites it.
+    pub fn flush(&mut self) -> Result<(), JournalError> {
+        let result = self.write();
+        self.is_confirmed = result.is_ok();
+        match result {
+            Ok(newest) => self.newest_stored = newest,
+            // A later writer would publish settled writes again, over newer ones that were never stored.
+            Err(_) if !self.log.has_write_up_to(self.newest_stored) => self.store.clear(),
+            Err(_) => {}
+        }
+        result.map(drop)
+    }
+
+    /// Returns the newest write that was stored.
+    fn write(&mut self) -> Result<Option<DeliveryNumber>, JournalError> {
+        if self.is_confirmed {
+            let update = self.log.incremental_update();
+            if self.store.append(&update)? {
+                return Ok(update.newest);
+            }
+        }
+        let update = self.log.full_update();
+        self.store.rewrite(&update).map(|()| update.newest)
+    }
+}
+
+/// The owner of a journal. Writes of another branch or another provider's repository are never replayed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Owner {
+    /// UID of the `GitBranch`.
+    pub uid: Uid,
+    /// UID of its `GitProvider`.
+    pub provider_uid: Uid,
+    pub repository: RepositoryId,
+    pub branch: BranchName,
+}
+
+/// A fact to record in the log.
 #[derive(Debug, Clone)]
 pub enum Entry<'a> {
     /// A write is accepted.
@@ -81,24 +161,6 @@ pub enum Entry<'a> {
     Settled(&'a Settled),
 }
 
-/// Durability of appended entries.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Durability {
-    /// They survive a system crash.
-    Synced,
-    /// They survive a process crash.
-    Written,
-}
-
-/// Counts from one append.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Appended {
-    /// Accepted writes that were journaled.
-    pub kept: u64,
-    /// Accepted writes of sensitive objects that were skipped for lack of an encryption key.
-    pub unkeyed: u64,
-}
-
 /// State recovered from a previous writer's journal.
 #[derive(Debug, Default)]
 pub struct Recovered {
@@ -112,8 +174,8 @@ pub struct Recovered {
     pub next: DeliveryNumber,
     /// Messages that report lost records and the cause.
     pub losses: Vec<String>,
-    /// The error that prevents appending, if any.
-    pub trouble: Option<JournalError>,
+    /// The error that prevents reading or writing the store, if any.
+    pub error: Option<JournalError>,
 }
 
 /// A journal failure.
@@ -133,9 +195,6 @@ pub enum JournalError {
         /// The timeout in seconds.
         seconds: u64,
     },
-    /// The file was removed while in use.
-    #[error("{} was removed while it was in use", path.display())]
-    Vanished { path: PathBuf },
     /// The directory was removed, and another process has started a journal in the new one.
     #[error(
         "another process writes {}: give each operator its own data directory",
@@ -148,7 +207,4 @@ pub enum JournalError {
     /// The shared journal belongs to the leader, which this process may no longer be.
     #[error("cannot take over the shared journal: this process does not hold the Lease")]
     Fenced,
-    /// An earlier failure has not been repaired.
-    #[error("{} is not open", path.display())]
-    Closed { path: PathBuf },
 }

@@ -1,4 +1,7 @@
-//! Writes the journal off the actor loop. One job runs at a time; it takes everything queued and syncs once.
+//! Records every entry in the log, and flushes the journal off the actor loop, one job at a time.
+//!
+//! While the store works, changes and pushes wait for the flush. While it fails, they proceed as soon as they are in the
+//! log, and flushes are retried in the background.
 
 use std::sync::Arc;
 
@@ -9,14 +12,13 @@ use tokio::task::JoinHandle;
 
 use super::Clock;
 use crate::cycle::{Ledger, LedgerClosed};
-use crate::journal::{
-    Appended, DeliveryNumber, Durability, Entry, Journal, JournalError, Recovered, Sent, Settled,
-};
+use crate::journal::{DeliveryNumber, Entry, Journal, JournalError, Log, Recovered, Sent, Settled};
 use crate::message::{BranchMessage, Event};
 use crate::metrics::BranchMetrics;
 
-/// Interval between checks of a journal that failed or contains unpublishable writes, in milliseconds.
-const REPAIR_INTERVAL: Millis = 10_000;
+/// The longest time between two flushes, in milliseconds. It retries a failed store, and lets an idle writer notice one
+/// that has lost records or gone back in time.
+const FLUSH_INTERVAL: Millis = 5_000;
 /// Capacity of the queue of push records. The single Git job waits for each one.
 const NOTES: usize = 4;
 
@@ -65,24 +67,28 @@ struct Note {
 }
 
 /// A journal and its recovered state.
-pub(super) type Read = (Box<dyn Journal>, Recovered);
+pub(super) type Read = (Journal, Recovered);
+/// A journal and the result of its flush.
+type Flushed = (Journal, Result<(), JournalError>);
 
-/// Owns the journal between write jobs.
+/// Owns the journal between flush jobs.
 pub(super) struct JournalWriter {
-    /// `None` while a job holds it, and where no journal is kept.
-    journal: Option<Box<dyn Journal>>,
-    job: Option<Job>,
-    /// A job that timed out. Nothing waits for it, but it returns the journal if it ever ends.
-    lost: Option<JoinHandle<Done>>,
+    /// `None` where no journal is kept.
+    log: Option<Log>,
+    /// `None` also while a job has it.
+    journal: Option<Journal>,
+    job: Option<JoinHandle<Flushed>>,
+    waiting: Waiting,
+    /// Whether the last flush failed or timed out.
+    has_failed: bool,
+    /// Monotonic deadline of the running job.
+    deadline: Millis,
+    /// Monotonic time of the next flush.
+    flush_at: Millis,
     next: DeliveryNumber,
     notes: mpsc::Receiver<Note>,
-    /// Notes that were received and not written.
-    taken_notes: Vec<Note>,
     note_sender: mpsc::Sender<Note>,
-    settled: Vec<Settled>,
     state: JournalState,
-    /// Monotonic time of the next repair check.
-    repair_at: Millis,
     sensitivity: Sensitivity,
     /// Timeout of one job, in milliseconds.
     timeout: Millis,
@@ -91,34 +97,18 @@ pub(super) struct JournalWriter {
     metrics: BranchMetrics,
 }
 
-/// A running write job and its waiting senders.
-struct Job {
-    handle: JoinHandle<Done>,
-    /// What is written; its events are in `work`.
+/// The entries that wait for the running job.
+#[derive(Default)]
+struct Waiting {
     batch: Batch,
-    notes: Vec<Note>,
-    work: Arc<Work>,
-    /// Monotonic deadline of the job.
-    silent_at: Millis,
-}
-
-/// Input of a write job.
-struct Work {
-    events: Vec<Event>,
-    folders: Vec<Option<FolderPath>>,
-    sent: Vec<Sent>,
-    settled: Vec<Settled>,
-}
-
-/// Result of a write job.
-struct Done {
-    journal: Box<dyn Journal>,
-    result: Result<Appended, JournalError>,
+    /// How many changes of the batch the job stores.
+    storable: u64,
+    note: Option<Note>,
 }
 
 impl JournalWriter {
     pub(super) fn new(
-        journal: Option<Box<dyn Journal>>,
+        journal: Option<Journal>,
         sensitivity: Sensitivity,
         timeout: Millis,
         branch: GitBranchKey,
@@ -126,21 +116,18 @@ impl JournalWriter {
         metrics: BranchMetrics,
     ) -> Self {
         let (note_sender, notes) = mpsc::channel(NOTES);
-        let state = match journal {
-            Some(_) => JournalState::Healthy,
-            None => JournalState::Off,
-        };
         Self {
+            log: journal.as_ref().map(|journal| journal.log().clone()),
             journal,
             job: None,
-            lost: None,
+            waiting: Waiting::default(),
+            has_failed: false,
+            deadline: 0,
+            flush_at: 0,
             next: DeliveryNumber(1),
             notes,
-            taken_notes: Vec::new(),
             note_sender,
-            settled: Vec::new(),
-            state,
-            repair_at: 0,
+            state: JournalState::Off,
             sensitivity,
             timeout,
             branch,
@@ -176,7 +163,6 @@ impl JournalWriter {
         read: Result<Read, tokio::task::JoinError>,
     ) -> Option<Event> {
         let (journal, mut recovered) = joined(read).await;
-        self.state = JournalState::Healthy;
         for recovered in &mut recovered.deliveries {
             recovered.delivery.change.classify(&self.sensitivity);
         }
@@ -187,9 +173,8 @@ impl JournalWriter {
         }
         self.metrics
             .note_recovered(recovered.deliveries.len(), recovered.losses.len());
-        if let Some(trouble) = recovered.trouble {
-            self.fail(&trouble);
-        }
+        self.flush_at = self.clock.now().monotonic.saturating_add(FLUSH_INTERVAL);
+        self.finish(recovered.error.map_or(Ok(()), Err));
         if recovered.deliveries.is_empty() && recovered.saves.is_empty() {
             return None;
         }
@@ -205,9 +190,12 @@ impl JournalWriter {
     /// Returns the ledger for the Git job's pushes; `None` without a journal.
     pub(super) fn ledger(&self) -> Option<Box<dyn Ledger>> {
         let notes = JournalLedger(self.note_sender.clone());
-        (self.state != JournalState::Off).then(|| Box::new(notes) as Box<dyn Ledger>)
+        self.log
+            .is_some()
+            .then(|| Box::new(notes) as Box<dyn Ledger>)
     }
 
+    /// Returns `Healthy` only if the store has confirmed every acknowledged change that is not settled.
     pub(super) fn state(&self) -> &JournalState {
         &self.state
     }
@@ -219,224 +207,164 @@ impl JournalWriter {
         number
     }
 
+    /// Records settlements. They are flushed at once even to a failed store, whose copy would repeat the writes.
     pub(super) fn settle(&mut self, settled: Vec<Settled>) {
-        if self.state != JournalState::Off {
-            self.settled.extend(settled);
+        for settled in &settled {
+            self.record(Entry::Settled(settled));
+            self.flush_at = 0;
         }
     }
 
+    /// Returns whether new entries must wait for the running job.
     pub(super) fn is_busy(&self) -> bool {
-        self.job.is_some()
+        self.job.is_some() && !self.has_failed
     }
 
-    /// Waits for and handles the next journal task: a finished job, a push to record, a due repair, or settled writes.
-    /// Returns the batch if one was written. While the branch `cannot_publish`, nothing else may come along to detect
-    /// that the file was removed.
-    pub(super) async fn next(&mut self, clock: &dyn Clock, cannot_publish: bool) -> Batch {
-        if self.is_busy() {
-            return self.written(clock).await;
-        }
-        let has_settled = self.has_settled();
-        let is_watched = self.journal.is_some() && (cannot_publish || self.is_failing());
-        let repair_at = is_watched.then_some(self.repair_at);
+    /// Waits for and handles the next journal task: a finished job, a push to record, a timeout or a due flush. Returns
+    /// the batch that was waiting for it, if any.
+    pub(super) async fn next(&mut self, clock: &dyn Clock) -> Batch {
+        let is_busy = self.is_busy();
+        let flush_at = self.journal.as_ref().map(|_| self.flush_at);
+        let wake_at = is_busy.then_some(self.deadline).or(flush_at);
+        let is_due = wake_at.is_some_and(|at| at <= clock.now().monotonic);
         tokio::select! { biased;
-            journal = found(&mut self.lost) => {
-                self.lost = None;
-                self.journal = Some(journal);
-                self.repair_at = clock.now().monotonic;
+            (journal, result) = flushed(&mut self.job) => {
+                (self.job, self.journal) = (None, Some(journal));
+                return self.finish(result);
             }
-            Some(note) = self.notes.recv() => self.taken_notes.push(note),
-            () = std::future::ready(()), if has_settled => {}
-            () = super::sleep_until(repair_at, clock) => {}
+            Some(note) = self.notes.recv(), if !is_busy => {
+                self.record(Entry::Sent(&note.sent));
+                self.flush_at = 0;
+                self.waiting.note = Some(note);
+                return self.flush_or_release().unwrap_or_default();
+            }
+            () = std::future::ready(()), if is_due => {}
+            () = super::sleep_until(wake_at, clock) => {}
         }
-        self.write(Batch::default()).unwrap_or_default()
+        if is_busy {
+            let seconds = self.timeout / 1000;
+            return self.finish(Err(JournalError::Silent { seconds }));
+        }
+        self.start_flush();
+        Batch::default()
     }
 
-    /// Returns whether settlements are queued; no sender waits for those.
-    fn has_settled(&self) -> bool {
-        !self.settled.is_empty() && self.journal.is_some()
-    }
-
-    fn is_failing(&self) -> bool {
-        matches!(self.state, JournalState::Failing { .. })
-    }
-
-    /// Starts writing the batch and everything queued. Returns the batch at once if there is no journal, or if it has
-    /// failed and no repair is due.
+    /// Records the batch and starts a flush. Returns the batch at once if there is no store that works.
     pub(super) fn write(&mut self, batch: Batch) -> Option<Batch> {
-        while let Ok(note) = self.notes.try_recv() {
-            self.taken_notes.push(note);
+        let changes = changes(&batch).map(|change| u64::from(self.record(change)));
+        self.waiting.storable = changes.sum();
+        for save in saves(&batch.events) {
+            self.record(save);
         }
-        let notes = std::mem::take(&mut self.taken_notes);
-        let now = self.clock.now().monotonic;
-        // A failing journal must still track the settlement of its writes.
-        let has_news = !notes.is_empty() || !self.settled.is_empty();
-        let waits = self.is_failing() && now < self.repair_at && !has_news;
-        let journal = self.journal.take_if(|_| !waits);
-        let Some(journal) = journal else {
-            let unprotected = u64::try_from(batch.folders.len()).unwrap_or(u64::MAX);
-            self.metrics.note_journalled(0, unprotected);
-            notes.into_iter().for_each(Note::answer);
-            return Some(batch);
-        };
-        let mut batch = batch;
-        let work = Arc::new(Work {
-            events: std::mem::take(&mut batch.events),
-            folders: batch.folders.clone(),
-            sent: notes.iter().map(|note| note.sent.clone()).collect(),
-            settled: std::mem::take(&mut self.settled),
-        });
-        let shared = Arc::clone(&work);
-        self.job = Some(Job {
-            handle: tokio::task::spawn_blocking(move || shared.carry_out(journal)),
-            batch,
-            notes,
-            work,
-            silent_at: self.silent_at(),
-        });
+        self.waiting.batch = batch;
+        self.flush_or_release()
+    }
+
+    /// Flushes a last time, so that the next writer finds neither settled writes nor a store that went back in time.
+    pub(super) async fn close(mut self, clock: &dyn Clock) {
+        // A job that is already running may have missed the last entries.
+        for _ in 0..=usize::from(self.job.is_some()) {
+            self.start_flush();
+            if self.job.is_none() {
+                return;
+            }
+            let (journal, result) = tokio::select! { biased;
+                flushed = flushed(&mut self.job) => flushed,
+                () = super::sleep_until(Some(self.deadline), clock) => return,
+            };
+            (self.job, self.journal) = (None, Some(journal));
+            self.finish(result);
+        }
+    }
+
+    fn record(&self, entry: Entry<'_>) -> bool {
+        self.log.as_ref().is_some_and(|log| log.record(entry))
+    }
+
+    /// A store failure must not stop mirroring.
+    fn flush_or_release(&mut self) -> Option<Batch> {
+        if self.has_failed || self.log.is_none() {
+            return Some(self.release(false));
+        }
+        self.start_flush();
         None
     }
 
-    /// Waits until the running job ends or times out, and returns its batch.
-    async fn written(&mut self, clock: &dyn Clock) -> Batch {
-        let Some(job) = &mut self.job else {
-            return std::future::pending().await;
+    fn start_flush(&mut self) {
+        let Some(mut journal) = self.journal.take() else {
+            return;
         };
-        let silent_at = Some(job.silent_at);
-        let done = tokio::select! { biased;
-            ended = &mut job.handle => Some(joined(ended).await),
-            () = super::sleep_until(silent_at, clock) => None,
+        self.deadline = self.silent_at();
+        self.flush_at = self.clock.now().monotonic.saturating_add(FLUSH_INTERVAL);
+        self.job = Some(tokio::task::spawn_blocking(move || {
+            let result = journal.flush();
+            (journal, result)
+        }));
+    }
+
+    /// Updates the state after a flush, and lets the waiting entries proceed.
+    fn finish(&mut self, result: Result<(), JournalError>) -> Batch {
+        self.has_failed = result.is_err();
+        let failing_since = match self.state {
+            JournalState::Failing { since, .. } => Some(since),
+            _ => None,
         };
-        let Some(job) = self.job.take() else {
-            return Batch::default();
-        };
-        // The push proceeds even if it could not be recorded: a disk failure must not stop mirroring.
-        job.notes.into_iter().for_each(Note::answer);
-        let mut batch = job.batch;
-        let deliveries = u64::try_from(batch.folders.len()).unwrap_or(u64::MAX);
-        let result = match done {
-            Some(done) => {
-                self.journal = Some(done.journal);
-                done.result
-            }
-            None => {
-                self.lost = Some(job.handle);
-                let seconds = self.timeout / 1000;
-                Err(JournalError::Silent { seconds })
-            }
-        };
-        let work = Arc::try_unwrap(job.work).unwrap_or_else(|shared| shared.again());
-        batch.events = work.events;
-        if self.lost.is_some() {
-            self.settled.splice(0..0, work.settled);
-        }
         match result {
-            Ok(appended) => {
-                self.metrics
-                    .note_journalled(appended.kept, appended.unkeyed);
-                self.repair_at = clock.now().monotonic.saturating_add(REPAIR_INTERVAL);
-                if self.is_failing() {
+            Err(error) => {
+                if failing_since.is_none() {
+                    tracing::error!(branch = %self.branch, %error, "cannot write the journal; changes are mirrored without it");
+                }
+                self.state = JournalState::Failing {
+                    since: failing_since.unwrap_or(self.clock.now().wall),
+                    message: error.to_string(),
+                };
+            }
+            // More was accepted during a background flush. New changes wait again, so the next flush catches up.
+            Ok(()) if self.log.as_ref().is_some_and(Log::has_new_records) => self.flush_at = 0,
+            Ok(()) => {
+                if failing_since.is_some() {
                     tracing::info!(branch = %self.branch, "the journal is writable again");
                 }
-                self.state = JournalState::Healthy;
-            }
-            Err(error) => {
-                self.metrics.note_journalled(0, deliveries);
-                self.fail(&error);
+                self.state = match self.log.as_ref().is_some_and(Log::has_unkeyed) {
+                    true => JournalState::Unkeyed,
+                    false => JournalState::Healthy,
+                };
             }
         }
+        self.release(!self.has_failed)
+    }
+
+    fn release(&mut self, is_stored: bool) -> Batch {
+        let Waiting {
+            batch,
+            storable,
+            note,
+        } = std::mem::take(&mut self.waiting);
+        note.into_iter().for_each(Note::answer);
+        let kept = if is_stored { storable } else { 0 };
+        self.metrics
+            .note_journalled(kept, batch.folders.len() as u64 - kept);
         batch
-    }
-
-    /// Writes the remaining settlements and closes the journal.
-    pub(super) async fn close(mut self, clock: &dyn Clock) {
-        if self.is_busy() {
-            self.written(clock).await;
-        }
-        if self.has_settled() && self.write(Batch::default()).is_none() {
-            self.written(clock).await;
-        }
-    }
-
-    fn fail(&mut self, error: &JournalError) {
-        let now = self.clock.now();
-        let since = match &self.state {
-            JournalState::Failing { since, .. } => *since,
-            JournalState::Off | JournalState::Healthy | JournalState::Unread { .. } => {
-                tracing::error!(branch = %self.branch, %error, "cannot write the journal; changes are mirrored without it");
-                now.wall
-            }
-        };
-        self.state = JournalState::Failing {
-            since,
-            message: error.to_string(),
-        };
-        self.repair_at = now.monotonic.saturating_add(REPAIR_INTERVAL);
     }
 }
 
-impl Work {
-    fn carry_out(&self, mut journal: Box<dyn Journal>) -> Done {
-        // Settlements first, so that a push record never precedes the settlement of the previous push.
-        let mut entries: Vec<_> = self.settled.iter().map(Entry::Settled).collect();
-        entries.extend(self.accepted());
-        entries.extend(saves(&self.events));
-        entries.extend(self.sent.iter().map(Entry::Sent));
-        let result = self.append(journal.as_mut(), &entries);
-        if result.is_err() {
-            journal.note_unwritten(&entries);
-        }
-        let result = result.and_then(|appended| journal.tidy().map(|()| appended));
-        Done { journal, result }
-    }
-
-    fn append(
-        &self,
-        journal: &mut dyn Journal,
-        entries: &[Entry<'_>],
-    ) -> Result<Appended, JournalError> {
-        journal.repair()?;
-        if entries.is_empty() {
-            return Ok(Appended::default());
-        }
-        let somebody_waits = !self.folders.is_empty()
-            || !self.sent.is_empty()
-            || saves(&self.events).next().is_some();
-        let durability = if somebody_waits {
-            Durability::Synced
-        } else {
-            Durability::Written
-        };
-        journal.append(entries, durability)
-    }
-
-    fn accepted(&self) -> impl Iterator<Item = Entry<'_>> {
-        let deliveries = self.events.iter().filter_map(|event| match event {
-            Event::Received {
-                message: BranchMessage::Deliver(accepted),
-                arrived,
-            } => Some((accepted, arrived)),
-            _ => None,
-        });
-        deliveries
-            .zip(&self.folders)
-            .map(|((accepted, arrived), folder)| Entry::Accepted {
-                number: accepted.number,
-                folder: folder.clone(),
-                arrived: arrived.wall,
-                delivery: &accepted.delivery,
-            })
-    }
-
-    /// Copies the parts of the work that are needed while its job is still running.
-    fn again(&self) -> Self {
-        Self {
-            events: self.events.clone(),
-            folders: Vec::new(),
-            sent: Vec::new(),
-            settled: self.settled.clone(),
-        }
-    }
+/// Returns the journal entries of the changes in a batch.
+fn changes(batch: &Batch) -> impl Iterator<Item = Entry<'_>> {
+    let deliveries = batch.events.iter().filter_map(|event| match event {
+        Event::Received {
+            message: BranchMessage::Deliver(accepted),
+            arrived,
+        } => Some((accepted, arrived)),
+        _ => None,
+    });
+    deliveries
+        .zip(&batch.folders)
+        .map(|((accepted, arrived), folder)| Entry::Accepted {
+            number: accepted.number,
+            folder: folder.clone(),
+            arrived: arrived.wall,
+            delivery: &accepted.delivery,
+        })
 }
 
 impl Note {
@@ -461,16 +389,8 @@ impl Ledger for JournalLedger {
     }
 }
 
-/// Waits for a job that timed out earlier, and returns its journal.
-async fn found(lost: &mut Option<JoinHandle<Done>>) -> Box<dyn Journal> {
-    match lost {
-        Some(lost) => joined(lost.await).await.journal,
-        None => std::future::pending().await,
-    }
-}
-
-/// Unwraps a job's result. A panic in the job also ends the branch writer, because the job owned the changes being
-/// accepted. They were not acknowledged, and the next writer reads the journal.
+/// Unwraps a job's result. A panic in the job also ends the branch writer, because the job owned the store. The
+/// next writer reads it.
 async fn joined<T>(ended: Result<T, tokio::task::JoinError>) -> T {
     match ended {
         Ok(value) => value,
@@ -479,5 +399,13 @@ async fn joined<T>(ended: Result<T, tokio::task::JoinError>) -> T {
             // The runtime ends, and this task with it.
             Err(_) => std::future::pending().await,
         },
+    }
+}
+
+/// Waits for the running job; forever if there is none.
+async fn flushed(job: &mut Option<JoinHandle<Flushed>>) -> Flushed {
+    match job {
+        Some(job) => joined(job.await).await,
+        None => std::future::pending().await,
     }
 }

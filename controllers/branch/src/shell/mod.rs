@@ -110,7 +110,7 @@ pub struct Dependencies {
     /// Optional recorder of state machine steps.
     pub recorder: Option<Recorder>,
     /// Optional journal of accepted writes.
-    pub journal: Option<Box<dyn Journal>>,
+    pub journal: Option<Journal>,
     /// Journal write timeout in milliseconds (usually 30,000), after which changes are accepted without it.
     pub disk_timeout: Millis,
     /// The currently sensitive types; a previous writer may have used a different list.
@@ -195,7 +195,6 @@ impl BranchActor {
         };
         let mut ended = self.feed(first);
         while ended.is_none() {
-            let cannot_publish = self.state.retry_clock().is_some();
             let batch = tokio::select! { biased;
                 () = shutdown.cancelled(), if !asked => {
                     asked = true;
@@ -212,7 +211,7 @@ impl BranchActor {
                     Event::PermitGranted.into()
                 }
                 outcome = join(&mut self.job), if self.job.is_some() => self.take_back(outcome).into(),
-                batch = self.journal_writer.next(self.clock.as_ref(), cannot_publish) => batch,
+                batch = self.journal_writer.next(self.clock.as_ref()) => batch,
                 () = std::future::ready(()), if self.can_take_waiting() => self.take_waiting(),
                 envelope = self.inbox.recv(), if self.takes_in && !self.journal_writer.is_busy() => {
                     self.receive(envelope);

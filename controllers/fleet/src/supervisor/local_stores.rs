@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use branch::Occurrence;
-use branch::journal::{Left, SharedJournals};
+use branch::journal::{FileStore, SharedJournals};
 use branch::metrics::Metrics;
 use model::{GitBranchKey, Uid};
 use tokio::sync::mpsc;
@@ -24,7 +24,11 @@ impl Fleet {
             self.actors
                 .spawn_blocking(move || removal.remove_shared_journal(&journals));
         }
-        match stores::set_journal_aside(&self.settings.data_dir, uid, incarnation) {
+        // Without a term the files stay, until a later term finds that their GitBranch is gone.
+        let Ok(term) = self.lookups.term(&self.settings.data_dir) else {
+            return;
+        };
+        match stores::set_journal_aside(&term.directory, uid, incarnation) {
             Ok(journals) if journals.is_empty() => {}
             Ok(journals) => {
                 let removal = self.removal(Some((branch.clone(), uid.clone())));
@@ -35,7 +39,7 @@ impl Fleet {
                 tracing::warn!(%branch, %error, "cannot remove an unused journal");
             }
         }
-        match stores::set_aside(&self.settings.data_dir, uid, incarnation) {
+        match stores::set_aside(&term.directory, uid, incarnation) {
             Ok(None) => {}
             Ok(Some(folder)) => {
                 self.actors.spawn_blocking(move || stores::remove(&folder));
@@ -53,16 +57,23 @@ impl Fleet {
         }
     }
 
+    /// Removes the files of earlier terms and of deleted `GitBranch`es.
     pub(super) fn drop_stray_stores(&mut self, mut kept: BTreeSet<Uid>) {
         kept.extend(self.uids_in_use());
-        let data_dir = self.settings.data_dir.clone();
-        match stores::leftovers(&data_dir, &kept) {
+        let Ok(term) = self.lookups.term(&self.settings.data_dir) else {
+            return;
+        };
+        let outdated = term.outdated(&self.settings.data_dir);
+        self.actors
+            .spawn_blocking(move || outdated.iter().for_each(|path| stores::remove(path)));
+        let term_dir = term.directory.clone();
+        match stores::leftovers(&term_dir, &kept) {
             Ok(leftovers) => {
                 let removal = self.removal(None);
                 self.actors.spawn_blocking(move || {
                     for path in leftovers {
                         tracing::info!(folder = %path.display(), "removing a local store or journal whose GitBranch is gone");
-                        if stores::is_journal(&data_dir, &path) {
+                        if stores::is_journal(&term_dir, &path) {
                             removal.remove_journals(&[path]);
                         } else {
                             stores::remove(&path);
@@ -141,7 +152,7 @@ impl Removal {
 
     /// Reports the unsettled changes in a journal that is being removed, and returns their number.
     fn report_journal(&self, journal: &Path) -> u64 {
-        let left = match Left::read(journal) {
+        let left = match FileStore::summary(journal) {
             Ok(left) => left,
             Err(error) => {
                 tracing::warn!(journal = %journal.display(), %error, "removing a journal that cannot be read");

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use board::metrics::Registrar;
-use branch::journal::{DeliveryNumber, Durability, Entry, FileJournal, Journal as _, Owner};
+use branch::journal::{DeliveryNumber, Entry, FileStore, Journal, Owner};
 use branch::{BranchIdentity, SystemClock};
 use model::{
     Author, BranchName, Change, Collection, CommitId, Delivery, GitProviderKey, Namespace,
@@ -203,15 +203,20 @@ fn leave_a_journal(data: &Path) -> std::path::PathBuf {
         author: Author::Operator,
         recovered: None,
     };
-    let mut journal = FileJournal::new(&path, owner, None);
-    assert!(journal.recover().trouble.is_none());
+    let mut journal = Journal::new(
+        owner,
+        board::Publisher::new(None).reader(),
+        Box::new(FileStore::new(&path)),
+    );
+    assert!(journal.recover().error.is_none());
     let entry = Entry::Accepted {
         number: DeliveryNumber(1),
         folder: None,
         arrived: 0,
         delivery: &delivery,
     };
-    journal.append(&[entry], Durability::Synced).unwrap();
+    journal.log().record(entry);
+    journal.flush().unwrap();
     path
 }
 

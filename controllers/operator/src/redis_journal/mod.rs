@@ -3,15 +3,16 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use audit::transport::RedisSettings;
-use branch::journal::shared::{Records, SharedStore, StoreError, Update};
+use branch::journal::shared::{Records, SharedStore, SharedUpdate, StoreError};
 use model::Uid;
 use redis::{Client, Cmd, Connection, FromRedisValue, RedisResult};
 
-/// The field with the writer's token.
+/// The field with the token, which names the writer and its last update.
 const WRITER: &str = "writer";
 /// The timeout for connecting, and for each read and write.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -102,18 +103,22 @@ impl SharedStore for RedisStore {
     }
 
     fn records(&self, branch: &Uid) -> Result<Records, StoreError> {
-        let mut records: Records = self.query(redis::cmd("HGETALL").arg(self.key(branch)))?;
-        records.remove(WRITER);
-        Ok(records)
+        let mut fields: BTreeMap<String, Vec<u8>> =
+            self.query(redis::cmd("HGETALL").arg(self.key(branch)))?;
+        fields.remove(WRITER);
+        Ok(fields
+            .into_iter()
+            .map(|(name, record)| (name, record.into()))
+            .collect())
     }
 
-    fn update(&self, branch: &Uid, update: &Update) -> Result<bool, StoreError> {
+    fn update(&self, branch: &Uid, update: &SharedUpdate) -> Result<bool, StoreError> {
         let mut command = redis::cmd("EVAL");
         command.arg(UPDATE).arg(1).arg(self.key(branch));
         command.arg(&update.expected).arg(&update.writer);
         command.arg(u8::from(update.replace)).arg(TTL_SECONDS);
         for (name, record) in &update.put {
-            command.arg(name).arg(record.as_slice());
+            command.arg(name).arg(&record[..]);
         }
         for name in &update.remove {
             command.arg(name).arg("");

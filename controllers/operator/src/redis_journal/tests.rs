@@ -5,10 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use board::Publisher;
 use branch::cycle::Fence;
-use branch::journal::shared::SharedJournal;
 use branch::journal::{
-    Appended, DeliveryNumber, Durability, Entry, Journal, JournalError, JournalKey, Owner,
-    Recovered, Sent, Settled, Settlement, SharedJournals,
+    DeliveryNumber, Entry, Journal, JournalError, JournalKey, Owner, Recovered, Sent, Settled,
+    Settlement, SharedJournals,
 };
 use model::{
     Author, BranchName, Change, Collection, CommitId, Delivery, Identity, LiveObject, Namespace,
@@ -32,16 +31,20 @@ impl Fence for Lease {
 struct Leader {
     lease: Arc<Lease>,
     journals: SharedJournals,
-    journal: SharedJournal,
+    journal: Journal,
     recovered: Recovered,
 }
 
 impl Leader {
     fn start(redis: &Redis, branch: &str) -> Self {
+        Self::start_as("", redis, branch)
+    }
+
+    fn start_as(username: &str, redis: &Redis, branch: &str) -> Self {
         let _already = rustls::crypto::ring::default_provider().install_default();
         let store = RedisStore::new(&RedisSettings {
             address: redis.tls_address(),
-            username: String::new(),
+            username: username.to_owned(),
             password: Some(model::Secret::new(PASSWORD.to_owned())),
             database: 0,
             key_prefix: "test".to_owned(),
@@ -63,7 +66,7 @@ impl Leader {
         };
         let key = sops::FingerprintKey::new(&[1; sops::FingerprintKey::BYTES]).unwrap();
         let key = Publisher::new(Some(JournalKey::derive(&key)));
-        let mut journal = journals.open(owner, key.reader());
+        let mut journal = Journal::new(owner, key.reader(), journals.open(&uid()));
         let recovered = journal.recover();
         Self {
             lease,
@@ -74,14 +77,12 @@ impl Leader {
     }
 
     /// Appends as the branch writer does.
-    fn append(&mut self, entry: Entry<'_>) -> Result<Appended, JournalError> {
-        let entries = [entry];
-        let repaired = self.journal.repair();
-        let result = repaired.and_then(|()| self.journal.append(&entries, Durability::Synced));
-        result.inspect_err(|_| self.journal.note_unwritten(&entries))
+    fn append(&mut self, entry: Entry<'_>) -> Result<(), JournalError> {
+        assert!(self.journal.log().record(entry));
+        self.journal.flush()
     }
 
-    fn accept(&mut self, number: u64, kind: &str) -> Result<Appended, JournalError> {
+    fn accept(&mut self, number: u64, kind: &str) -> Result<(), JournalError> {
         self.append(Entry::Accepted {
             number: DeliveryNumber(number),
             folder: None,
@@ -90,7 +91,7 @@ impl Leader {
         })
     }
 
-    fn settle(&mut self, number: u64) -> Result<Appended, JournalError> {
+    fn settle(&mut self, number: u64) -> Result<(), JournalError> {
         self.append(Entry::Settled(&Settled {
             numbers: [DeliveryNumber(number)].into_iter().collect(),
             how: Settlement::Published,
@@ -164,9 +165,14 @@ fn delivery(kind: &str) -> Delivery {
 #[test]
 fn a_new_leader_gets_the_unsettled_writes_and_the_old_one_is_shut_out() {
     let redis = Redis::start().unwrap();
-    let mut old = Leader::start(&redis, "main");
+    // The permissions that docs/journal.md lists.
+    let user = format!(
+        "ACL SETUSER journal on >{PASSWORD} ~test:journal:* +eval +hget +hgetall +hset +hdel +del +expire"
+    );
+    redis.run(&user.split(' ').collect::<Vec<_>>()).unwrap();
+    let mut old = Leader::start_as("journal", &redis, "main");
     for (number, kind) in [(1, "ConfigMap"), (9, "ConfigMap"), (10, "Secret")] {
-        assert_eq!(old.accept(number, kind).unwrap().kept, 1);
+        old.accept(number, kind).unwrap();
     }
     old.send(1);
     old.settle(1).unwrap();
@@ -186,13 +192,13 @@ fn a_new_leader_gets_the_unsettled_writes_and_the_old_one_is_shut_out() {
         old.accept(11, "ConfigMap"),
         Err(JournalError::Fenced)
     ));
-    assert!(matches!(old.journal.repair(), Err(JournalError::Fenced)));
+    assert!(matches!(old.journal.flush(), Err(JournalError::Fenced)));
     assert!(matches!(
         old.journals.delete(&uid()),
         Err(JournalError::Fenced)
     ));
 
-    let last = Leader::start(&redis, "main");
+    let last = Leader::start_as("journal", &redis, "main");
     assert_eq!((last.numbers(), last.recovered.sent.len()), (vec![10], 0));
     assert_eq!(last.journals.delete(&uid()).unwrap(), 1);
     assert_eq!(redis.run(&["DBSIZE"]).unwrap().trim(), "0");
@@ -210,11 +216,11 @@ fn a_redis_that_failed_or_lost_its_data_gets_the_journal_again() {
     leader.settle(1).unwrap_err();
     let unread = Leader::start(&redis, "main").recovered;
     assert!(
-        unread.trouble.is_some() && unread.losses.len() == 1,
+        unread.error.is_some() && unread.losses.len() == 1,
         "{unread:?}"
     );
     redis.restart().unwrap();
-    leader.journal.repair().unwrap();
+    leader.journal.flush().unwrap();
     redis.restart().unwrap();
     leader.accept(4, "ConfigMap").unwrap();
     assert_eq!(Leader::start(&redis, "main").numbers(), [2, 3, 4]);
@@ -224,4 +230,19 @@ fn a_redis_that_failed_or_lost_its_data_gets_the_journal_again() {
         (other.numbers().len(), other.recovered.losses.len()),
         (0, 1)
     );
+}
+
+#[test]
+fn a_redis_that_restarts_from_an_older_snapshot_is_rewritten_without_a_new_change() {
+    let mut redis = Redis::start().unwrap();
+    let mut leader = Leader::start(&redis, "main");
+    leader.accept(1, "ConfigMap").unwrap();
+    redis.run(&["SAVE"]).unwrap();
+    leader.settle(1).unwrap();
+    leader.accept(2, "ConfigMap").unwrap();
+    redis.restart().unwrap();
+    let fields = redis.run(&["HKEYS", "test:journal:v1:a-uid"]).unwrap();
+    assert!(fields.contains("write-00000000000000000001"), "{fields}");
+    leader.journal.flush().unwrap();
+    assert_eq!(Leader::start(&redis, "main").numbers(), [2]);
 }

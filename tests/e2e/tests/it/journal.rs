@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 
 use e2e::current::Scrape;
 use e2e::stage::{Setting, Stage, TEAM};
 use serde_json::{Value, json};
-use testkit::wait;
+use testkit::{Workbench, wait};
 
 use crate::needles::Needles;
 use crate::rng::{Rng, from_environment};
@@ -66,8 +67,16 @@ fn encrypt(stage: &Stage) {
     stage.admin.apply(SECRETS).unwrap();
 }
 
+/// Returns the directory of the newest leadership term.
+pub(crate) fn term_directory(stage: &Stage) -> PathBuf {
+    let terms = stage.data_folder().join("terms");
+    let names = fs::read_dir(&terms).into_iter().flatten().flatten();
+    let numbers = names.filter_map(|entry| entry.file_name().to_str()?.parse::<u64>().ok());
+    terms.join(numbers.max().unwrap_or(0).to_string())
+}
+
 fn journals(stage: &Stage) -> PathBuf {
-    stage.data_folder().join("journals")
+    term_directory(stage).join("journals")
 }
 
 /// Returns what the journal of the only branch holds.
@@ -183,6 +192,12 @@ fn a_disk_that_takes_no_journal_is_told_and_changes_go_on() {
     .unwrap_or_else(|error| panic!("{error}: {:?}", condition(&stage)));
     let message = told["message"].as_str().unwrap();
     assert!(message.contains("changes are mirrored"), "{message}");
+    let table = stage.admin.run(&["get", "gitbranch", "-n", TEAM]).unwrap();
+    let (header, row) = table.split_once('\n').unwrap();
+    assert!(
+        row[header.find("JOURNAL").unwrap()..].starts_with("False"),
+        "{table}"
+    );
     let scrape = Scrape::of(stage.metrics_port).unwrap();
     assert_eq!(scrape.sum("journal_failing", &[]), 1.0);
     stage.wait_ready("demo").unwrap();
@@ -196,4 +211,76 @@ fn a_disk_that_takes_no_journal_is_told_and_changes_go_on() {
     stage.wait_file(path, |text| text.contains("kept")).unwrap();
     assert!(kept(&stage) > before);
     stage.stop_operator().unwrap();
+}
+
+#[test]
+fn on_a_shared_volume_the_successor_of_a_hung_leader_publishes_its_changes() {
+    let mut stage = Stage::start(Setting {
+        values: json!({"leaderElection": {"leaseDuration": "6s"}}),
+        ..setting()
+    })
+    .unwrap();
+    stage.admin.apply(&configmap("obsolete", "x")).unwrap();
+    stage.wait_current("demo").unwrap();
+    let repository = &stage.repository;
+    repository
+        .install_hook("pre-receive", "#!/bin/sh\nexit 1\n")
+        .unwrap();
+    let delete = ["delete", "configmap", "obsolete", "-n", TEAM];
+    stage.admin.run(&delete).unwrap();
+    stage
+        .admin
+        .apply(&configmap("settings", "unpushed"))
+        .unwrap();
+    wait::until("both changes in the journal", wait::GENEROUS, || {
+        journal(&stage).contains("unpushed").then_some(())
+    })
+    .unwrap();
+    let hung = stage.operator().unwrap().id();
+    let signal = |name: &str| {
+        let kill = format!("kill -{name} {hung}");
+        assert!(
+            Command::new("sh")
+                .args(["-c", &kill])
+                .status()
+                .unwrap()
+                .success()
+        );
+    };
+    signal("STOP");
+    let old_term = term_directory(&stage);
+    stage.admin.apply(&configmap("settings", "latest")).unwrap();
+
+    let pod = Workbench::new("successor").unwrap();
+    std::os::unix::fs::symlink(stage.data_folder(), e2e::operator::data_folder(&pod)).unwrap();
+    let mut successor = stage
+        .start_second_operator(&pod, stage.operator_kubeconfig())
+        .unwrap();
+    wait::until("the old term's removal", wait::GENEROUS, || {
+        (!old_term.exists()).then_some(())
+    })
+    .unwrap();
+    repository.remove_hook("pre-receive").unwrap();
+    let path = "team-a/configmaps/settings.yaml";
+    stage
+        .wait_file(path, |text| text.contains("latest"))
+        .unwrap();
+    signal("CONT");
+    wait::until("the exit", wait::GENEROUS, || stage.check_operator().err()).unwrap();
+    stage.admin.apply(&configmap("settings", "last")).unwrap();
+    stage.wait_file(path, |text| text.contains("last")).unwrap();
+
+    let log = ["log", "--reverse", "-p", "--unified=0", "--format=", "main"];
+    let history = stage.repository.git(&log).unwrap();
+    let values: Vec<_> = history
+        .lines()
+        .filter_map(|line| line.strip_prefix("+  value: "))
+        .collect();
+    assert_eq!(values, ["x", "unpushed", "latest", "last"]);
+    let files = stage.repository.files("main").unwrap();
+    assert!(
+        !files.iter().any(|file| file.contains("obsolete")),
+        "{files:?}"
+    );
+    assert!(successor.terminate(wait::GENEROUS).unwrap().success());
 }

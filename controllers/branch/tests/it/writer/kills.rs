@@ -7,7 +7,6 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use branch::journal::Journal;
 use testkit::{GitServer, Workbench, wait};
 
 use crate::writer::history;

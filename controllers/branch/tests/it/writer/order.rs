@@ -4,8 +4,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
 use board::JournalState;
+use branch::journal::shared::StoreError;
 use branch::journal::{
-    Appended, DeliveryNumber, Durability, Entry, FileJournal, Journal, JournalError, Recovered,
+    DeliveryNumber, EncodedRecord, Entry, FileStore, Journal, JournalError, RecordId, Store, Update,
 };
 use branch::shell::{Clock, Dependencies, SystemClock};
 use model::{FolderPath, Now, Sensitivity};
@@ -14,49 +15,43 @@ use testkit::{GitServer, Workbench};
 use crate::writer::history;
 use crate::writer::support::{Directories, Edit, Writer, around};
 
-/// A journal that waits until it may go on, and notes what it was asked for.
-struct Slow {
-    inner: FileJournal,
-    may_go_on: mpsc::Receiver<()>,
-    synced: Arc<Mutex<Vec<usize>>>,
+/// A journal file that calls a hook with each update before it is written.
+struct Hooked<F>(FileStore, F);
+
+impl<F: FnMut(&Update) -> Result<(), JournalError> + Send + 'static> Store for Hooked<F> {
+    fn load(&mut self, losses: &mut Vec<String>) -> Result<Vec<EncodedRecord>, JournalError> {
+        self.0.load(losses)
+    }
+
+    fn append(&mut self, update: &Update) -> Result<bool, JournalError> {
+        (self.1)(update)?;
+        self.0.append(update)
+    }
+
+    fn rewrite(&mut self, update: &Update) -> Result<(), JournalError> {
+        (self.1)(update)?;
+        self.0.rewrite(update)
+    }
 }
 
-impl Journal for Slow {
-    fn recover(&mut self) -> Recovered {
-        self.inner.recover()
-    }
-
-    fn append(
-        &mut self,
-        entries: &[Entry<'_>],
-        durability: Durability,
-    ) -> Result<Appended, JournalError> {
-        let accepted = entries
-            .iter()
-            .filter(|entry| matches!(entry, Entry::Accepted { .. }));
-        let count = accepted.count();
-        if count == 0 {
-            return self.inner.append(entries, durability);
+/// Returns a journal that waits for a permit before it stores changes, and notes how many they were.
+fn slow(
+    places: &Directories<'_>,
+    may_go_on: mpsc::Receiver<()>,
+    synced: Arc<Mutex<Vec<usize>>>,
+) -> Journal {
+    places.journal_in(Hooked(places.store(), move |update: &Update| {
+        let added = update.added.iter();
+        let count = added
+            .filter(|(id, _)| matches!(id, RecordId::Write(_)))
+            .count();
+        if count > 0 {
+            // Whoever lets it go on may have gone, at the end.
+            let _gone = may_go_on.recv();
+            synced.lock().unwrap().push(count);
         }
-        assert_eq!(durability, Durability::Synced);
-        // Whoever lets it go on may have gone, at the end.
-        let _gone = self.may_go_on.recv();
-        let appended = self.inner.append(entries, durability)?;
-        self.synced.lock().unwrap().push(count);
-        Ok(appended)
-    }
-
-    fn note_unwritten(&mut self, entries: &[Entry<'_>]) {
-        self.inner.note_unwritten(entries);
-    }
-
-    fn repair(&mut self) -> Result<(), JournalError> {
-        self.inner.repair()
-    }
-
-    fn tidy(&mut self) -> Result<(), JournalError> {
-        self.inner.tidy()
-    }
+        Ok(())
+    }))
 }
 
 #[test]
@@ -65,13 +60,9 @@ fn nobody_is_told_accepted_before_the_disk_has_it_and_who_waits_shares_one_sync(
         let _runs_meanwhile = server;
         let (go_on, may_go_on) = mpsc::channel();
         let synced = Arc::new(Mutex::new(Vec::new()));
-        let journal = Slow {
-            inner: places.journal(),
-            may_go_on,
-            synced: Arc::clone(&synced),
-        };
+        let journal = slow(&places, may_go_on, Arc::clone(&synced));
         let clock = Arc::new(SystemClock::start());
-        let writer = Writer::start_with(&places, Box::new(journal), clock).await;
+        let writer = Writer::start_with(&places, journal, clock).await;
         let reported = Arc::new(AtomicU64::new(0));
         let mut people = tokio::task::JoinSet::new();
         let mut offer = |number| {
@@ -113,55 +104,19 @@ async fn settle() {
     }
 }
 
-/// A journal whose disk can be taken away.
-struct Fragile {
-    inner: FileJournal,
-    broken: Arc<AtomicBool>,
-}
-
-impl Fragile {
-    fn check(&self) -> Result<(), JournalError> {
-        let path = "/data/journal".into();
-        if self.broken.load(Ordering::SeqCst) {
-            Err(JournalError::Closed { path })
-        } else {
-            Ok(())
-        }
-    }
-}
-
-impl Journal for Fragile {
-    fn recover(&mut self) -> Recovered {
-        self.inner.recover()
-    }
-
-    fn append(
-        &mut self,
-        entries: &[Entry<'_>],
-        durability: Durability,
-    ) -> Result<Appended, JournalError> {
-        self.check()?;
-        self.inner.append(entries, durability)
-    }
-
-    fn note_unwritten(&mut self, entries: &[Entry<'_>]) {
-        self.inner.note_unwritten(entries);
-    }
-
-    fn repair(&mut self) -> Result<(), JournalError> {
-        self.check()?;
-        self.inner.repair()
-    }
-
-    fn tidy(&mut self) -> Result<(), JournalError> {
-        self.inner.tidy()
-    }
-}
-
 /// A clock that can be put forward.
 struct Ahead {
     clock: SystemClock,
     by: AtomicU64,
+}
+
+impl Ahead {
+    fn start() -> Arc<Self> {
+        Arc::new(Self {
+            clock: SystemClock::start(),
+            by: AtomicU64::new(0),
+        })
+    }
 }
 
 impl Clock for Ahead {
@@ -171,40 +126,107 @@ impl Clock for Ahead {
 }
 
 #[test]
-fn changes_are_mirrored_while_the_disk_fails_and_kept_again_when_it_works() {
+fn changes_are_mirrored_while_the_store_fails_and_healthy_means_that_it_has_all_unpushed_ones() {
     with_places(|server, places| async move {
         let broken = Arc::new(AtomicBool::new(true));
-        let journal = Fragile {
-            inner: places.journal(),
-            broken: Arc::clone(&broken),
-        };
-        let clock = Arc::new(Ahead {
-            clock: SystemClock::start(),
-            by: AtomicU64::new(0),
-        });
-        let writer = Writer::start_with(&places, Box::new(journal), Arc::clone(&clock) as _).await;
+        let is_broken = Arc::clone(&broken);
+        let journal = places.journal_in(Hooked(places.store(), move |_: &Update| match is_broken
+            .load(Ordering::SeqCst)
+        {
+            true => Err(StoreError("the store is down".to_owned()).into()),
+            false => Ok(()),
+        }));
+        let clock = Ahead::start();
+        let writer = Writer::start_with(&places, journal, Arc::clone(&clock) as _).await;
         let offer = async |number| {
             let edit = Edit::new("alice", "x", number);
             writer.handle.offer(edit.delivery()).await.unwrap();
         };
         offer(1).await;
-        wait_for(&writer, |state| matches!(state, JournalState::Failing { message, .. } if message.contains("/data/journal"))).await;
+        wait_for(&writer, |state| matches!(state, JournalState::Failing { message, .. } if message.contains("is down"))).await;
+        wait_for_edits(&server, &[1]).await;
+        let repository = server.repository("platform").unwrap();
+        repository
+            .install_hook("pre-receive", "#!/bin/sh\nexit 1\n")
+            .unwrap();
         offer(2).await;
+        offer(3).await;
         broken.store(false, Ordering::SeqCst);
         clock.by.store(10_000, Ordering::SeqCst);
-        offer(3).await;
+        offer(4).await;
         wait_for(&writer, |state| *state == JournalState::Healthy).await;
+        let stored = stored(&places);
+        assert!(
+            ["\"e2\"", "\"e3\"", "\"e4\""]
+                .iter()
+                .all(|edit| stored.contains(edit)),
+            "{stored}"
+        );
+        repository.remove_hook("pre-receive").unwrap();
+        wait_for_edits(&server, &[1, 2, 3, 4]).await;
         assert_eq!(writer.stop().await, 0);
-        let numbers: Vec<_> = history::edits(&server, "platform")
-            .iter()
-            .map(|edit| edit.number)
-            .collect();
-        assert_eq!(numbers, [1, 2, 3]);
+    });
+}
+
+fn stored(places: &Directories<'_>) -> String {
+    String::from_utf8_lossy(&std::fs::read(places.data.join("journal")).unwrap()).into_owned()
+}
+
+#[test]
+fn a_store_that_went_back_in_time_is_rewritten_by_an_idle_writer_and_by_a_stopping_one() {
+    with_places(|server, places| async move {
+        let mut journal = places.journal();
+        journal.recover();
+        accept_first(&mut journal);
+        drop(journal);
+        let path = places.data.join("journal");
+        let snapshot = std::fs::read(&path).unwrap();
+        let writer = Writer::start(&places).await;
+        wait_for_edits(&server, &[1]).await;
+        let emptied = async || {
+            let is_empty = async {
+                while stored(&places).contains("delivery") {
+                    settle().await;
+                }
+            };
+            tokio::time::timeout(std::time::Duration::from_secs(60), is_empty)
+                .await
+                .unwrap();
+        };
+        emptied().await;
+        std::fs::write(&path, &snapshot).unwrap();
+        emptied().await;
+        std::fs::write(&path, &snapshot).unwrap();
+        assert_eq!(writer.stop().await, 0);
+        assert_eq!(places.journal().recover().deliveries, []);
+    });
+}
+
+#[test]
+fn a_journal_that_lacks_a_sensitive_change_is_not_healthy() {
+    with_places(|server, places| async move {
+        let _runs_meanwhile = server;
+        let writer = Writer::start(&places).await;
+        let mut config = crate::writer::support::config();
+        config.window = branch::CommitWindow {
+            idle: 600_000,
+            longest: 600_000,
+        };
+        let configure = branch::BranchMessage::ConfigureTarget(Box::new(config));
+        writer.handle.notify(configure).await.unwrap();
+        let mut delivery = Edit::new("alice", "x", 1).delivery();
+        delivery
+            .change
+            .classify(&Sensitivity::parse(["configmaps"]).unwrap());
+        writer.handle.offer(delivery).await.unwrap();
+        wait_for(&writer, |state| *state == JournalState::Unkeyed).await;
+        assert!(!stored(&places).contains("delivery"));
+        writer.stop().await;
     });
 }
 
 /// Writes alice's first edit down, as a writer does that is killed before it could push.
-fn accept_first(journal: &mut FileJournal) {
+fn accept_first(journal: &mut Journal) {
     let accepted = Edit::new("alice", "x", 1).delivery();
     let entry = Entry::Accepted {
         number: DeliveryNumber(1),
@@ -212,7 +234,8 @@ fn accept_first(journal: &mut FileJournal) {
         arrived: 0,
         delivery: &accepted,
     };
-    journal.append(&[entry], Durability::Synced).unwrap();
+    journal.log().record(entry);
+    journal.flush().unwrap();
 }
 
 #[test]
@@ -263,9 +286,8 @@ fn an_unanswered_push_is_found_far_below_the_tip_although_the_store_is_lost() {
             numbers: branch::journal::Numbers::one(DeliveryNumber(1)),
             saves: Vec::new(),
         };
-        journal
-            .append(&[Entry::Sent(&sent)], Durability::Synced)
-            .unwrap();
+        journal.log().record(Entry::Sent(&sent));
+        journal.flush().unwrap();
         drop(journal);
         std::fs::remove_dir_all(places.data.join("store")).unwrap();
 
@@ -282,7 +304,7 @@ fn a_change_for_a_target_that_is_not_there_is_counted_once_as_dropped() {
         let mut registrar = board::metrics::Registrar::new("test");
         let around = Dependencies {
             metrics: crate::writer::support::metrics(&mut registrar),
-            ..around(Box::new(places.journal()), Arc::new(SystemClock::start()))
+            ..around(places.journal(), Arc::new(SystemClock::start()))
         };
         let writer = Writer::start_in(&places, around).await;
         let mut delivery = Edit::new("alice", "x", 1).delivery();
@@ -319,7 +341,7 @@ fn what_an_earlier_writer_accepted_is_judged_by_the_list_of_now() {
 
         let around = Dependencies {
             sensitivity: Sensitivity::parse(["configmaps"]).unwrap(),
-            ..around(Box::new(places.journal()), Arc::new(SystemClock::start()))
+            ..around(places.journal(), Arc::new(SystemClock::start()))
         };
         let writer = Writer::start_in(&places, around).await;
         assert_eq!(writer.stop().await, 0);
@@ -340,7 +362,7 @@ fn a_writer_whose_journal_somebody_else_holds_tells_it_waits_and_loses_nothing()
         earlier.recover();
         let around = Dependencies {
             disk_timeout: 200,
-            ..around(Box::new(places.journal()), Arc::new(SystemClock::start()))
+            ..around(places.journal(), Arc::new(SystemClock::start()))
         };
         let writer = Writer::start_in(&places, around).await;
         wait_for(&writer, |state| {
@@ -361,18 +383,11 @@ fn a_writer_whose_journal_somebody_else_holds_tells_it_waits_and_loses_nothing()
 fn a_disk_that_does_not_answer_is_told_and_holds_nothing_up() {
     with_places(|server, places| async move {
         let (go_on, may_go_on) = mpsc::channel();
-        let journal = Slow {
-            inner: places.journal(),
-            may_go_on,
-            synced: Arc::default(),
-        };
-        let clock = Arc::new(Ahead {
-            clock: SystemClock::start(),
-            by: AtomicU64::new(0),
-        });
+        let journal = slow(&places, may_go_on, Arc::default());
+        let clock = Ahead::start();
         let around = Dependencies {
             disk_timeout: 200,
-            ..around(Box::new(journal), Arc::clone(&clock) as _)
+            ..around(journal, Arc::clone(&clock) as _)
         };
         let writer = Writer::start_in(&places, around).await;
         for number in 1..=2 {
@@ -383,8 +398,7 @@ fn a_disk_that_does_not_answer_is_told_and_holds_nothing_up() {
         wait_for_edits(&server, &[1, 2]).await;
 
         // The disk answers after all, and is written again.
-        go_on.send(()).unwrap();
-        go_on.send(()).unwrap();
+        drop(go_on);
         wait_for(&writer, |state| *state == JournalState::Healthy).await;
         let edit = Edit::new("alice", "x", 3);
         writer.handle.offer(edit.delivery()).await.unwrap();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use board::metrics::Registrar;
 use board::{BranchView, DirectoryWriter, Reader};
 use branch::cycle::{Catalogs, GitContext, Keyring};
-use branch::journal::{FileJournal, Journal, Owner};
+use branch::journal::{FileStore, Journal, Owner, Store};
 use branch::metrics::{BranchMetrics, Metrics};
 use branch::shell::{Clock, Dependencies, SystemClock};
 use branch::{
@@ -41,14 +41,22 @@ pub(crate) struct Directories<'a> {
 }
 
 impl Directories<'_> {
-    pub(crate) fn journal(&self) -> FileJournal {
+    pub(crate) fn store(&self) -> FileStore {
+        FileStore::new(&self.data.join("journal"))
+    }
+
+    pub(crate) fn journal(&self) -> Journal {
+        self.journal_in(self.store())
+    }
+
+    pub(crate) fn journal_in(&self, store: impl Store) -> Journal {
         let owner = Owner {
             uid: Uid::new("a-uid").unwrap(),
             provider_uid: Uid::new("b-uid").unwrap(),
             repository: self.identity().repository,
             branch: BranchName::new("main").unwrap(),
         };
-        FileJournal::new(&self.data.join("journal"), owner, None)
+        Journal::new(owner, board::Publisher::new(None).reader(), Box::new(store))
     }
 
     fn identity(&self) -> BranchIdentity {
@@ -88,7 +96,7 @@ impl Directories<'_> {
 impl Writer {
     /// Starts a writer on a data folder, with its target configured.
     pub(crate) async fn start(places: &Directories<'_>) -> Self {
-        let journal = Box::new(places.journal());
+        let journal = places.journal();
         Self::start_with(places, journal, Arc::new(SystemClock::start())).await
     }
 
@@ -97,7 +105,7 @@ impl Writer {
         places: &Directories<'_>,
         host_limiter: &Arc<HostLimiter>,
     ) -> Self {
-        let journal = Box::new(places.journal());
+        let journal = places.journal();
         let clock = Arc::new(SystemClock::start());
         let around = Dependencies {
             host_limiter: Arc::clone(host_limiter),
@@ -108,7 +116,7 @@ impl Writer {
 
     pub(crate) async fn start_with(
         places: &Directories<'_>,
-        journal: Box<dyn Journal>,
+        journal: Journal,
         clock: Arc<dyn Clock>,
     ) -> Self {
         Self::start_in(places, around(journal, clock)).await
@@ -125,7 +133,10 @@ impl Writer {
         let stop = CancellationToken::new();
         let mut tasks = JoinSet::new();
         tasks.spawn(actor.run(stop.clone()));
-        handle.notify(configured()).await.unwrap();
+        handle
+            .notify(BranchMessage::ConfigureTarget(Box::new(config())))
+            .await
+            .unwrap();
         Self {
             handle,
             view,
@@ -142,7 +153,7 @@ impl Writer {
 }
 
 /// Returns what joins a writer to the rest of a process.
-pub(crate) fn around(journal: Box<dyn Journal>, clock: Arc<dyn Clock>) -> Dependencies {
+pub(crate) fn around(journal: Journal, clock: Arc<dyn Clock>) -> Dependencies {
     let (occurrences, _announced) = tokio::sync::mpsc::channel(4096);
     Dependencies {
         clock,
@@ -205,8 +216,8 @@ fn target() -> TargetKey {
     TargetKey::new(namespace(), ObjectName::new("apps").unwrap())
 }
 
-fn configured() -> BranchMessage {
-    BranchMessage::ConfigureTarget(Box::new(TargetConfig {
+pub(crate) fn config() -> TargetConfig {
+    TargetConfig {
         coordination: None,
         key: target(),
         folder: FolderPath::new("apps").unwrap(),
@@ -222,7 +233,7 @@ fn configured() -> BranchMessage {
         wording: branch::commit_message::MessageTemplates::default(),
         encryption: None,
         suspended: false,
-    }))
+    }
 }
 
 /// One edit of a ConfigMap by a person; no two edits of a run have the same number.

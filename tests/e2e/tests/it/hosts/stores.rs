@@ -7,6 +7,7 @@ use e2e::stage::Stage;
 use testkit::wait;
 
 use super::{Tenant, cases, stage, together};
+use crate::journal::term_directory;
 
 #[test]
 fn a_store_that_is_lost_or_damaged_is_fetched_again_and_no_write_is_dropped() {
@@ -65,7 +66,7 @@ fn the_whole_data_folder_is_lost(stage: &Stage) {
         "the waiting write to be on the disk again",
         wait::GENEROUS,
         || {
-            let journals = fs::read_dir(stage.data_folder().join("journals")).ok()?;
+            let journals = fs::read_dir(term_directory(stage).join("journals")).ok()?;
             let mut journals = journals.filter_map(|entry| fs::read(entry.ok()?.path()).ok());
             journals.find(|bytes| String::from_utf8_lossy(bytes).contains("second"))
         },
@@ -94,7 +95,7 @@ pub(super) fn store_of(place: &Tenant<'_>) -> PathBuf {
     let path = "jsonpath={.metadata.uid}";
     let arguments = ["get", "gitbranch", "main", "-n", &place.name, "-o", path];
     let uid = place.stage.admin.run(&arguments).unwrap();
-    place.stage.data_folder().join("branches").join(uid)
+    term_directory(place.stage).join("branches").join(uid)
 }
 
 pub(super) fn files_below(folder: &Path) -> Vec<PathBuf> {

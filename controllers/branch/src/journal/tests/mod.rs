@@ -1,5 +1,7 @@
 //! The journal on a real disk: cut, damaged, full and gone.
 
+mod model_based;
+
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -33,22 +35,31 @@ impl Scene {
         self.folder.path().join("journals/a-uid")
     }
 
-    fn journal(&self) -> FileJournal {
-        FileJournal::new(&self.path(), owner("one"), self.key.clone())
+    fn journal(&self) -> Journal {
+        self.journal_of("one")
+    }
+
+    fn journal_of(&self, repository: &str) -> Journal {
+        let key = board::Publisher::new(self.key.clone()).reader();
+        Journal::new(
+            owner(repository),
+            key,
+            Box::new(FileStore::new(&self.path())),
+        )
     }
 
     /// Starts the way a new writer does.
-    fn start(&self) -> (FileJournal, Recovered) {
+    fn start(&self) -> (Journal, Recovered) {
         let mut journal = self.journal();
         let recovered = journal.recover();
         (journal, recovered)
     }
 
     /// Starts on an empty disk and accepts the deliveries, numbered from one.
-    fn with(deliveries: &[Delivery]) -> (Self, FileJournal) {
+    fn with(deliveries: &[Delivery]) -> (Self, Journal) {
         let scene = Self::new();
         let (mut journal, recovered) = scene.start();
-        assert!(recovered.trouble.is_none(), "{:?}", recovered.trouble);
+        assert!(recovered.error.is_none(), "{:?}", recovered.error);
         for (number, delivery) in (1..).zip(deliveries) {
             accept(&mut journal, number, delivery).unwrap();
         }
@@ -74,39 +85,35 @@ fn owner(repository: &str) -> Owner {
     }
 }
 
-fn accept(
-    journal: &mut FileJournal,
-    number: u64,
-    delivery: &Delivery,
-) -> Result<Appended, JournalError> {
+fn accept(journal: &mut Journal, number: u64, delivery: &Delivery) -> Result<bool, JournalError> {
     let entry = Entry::Accepted {
         number: DeliveryNumber(number),
         folder: FolderPath::new("apps").ok(),
         arrived: 0,
         delivery,
     };
-    journal.append(&[entry], Durability::Synced)
+    let is_storable = journal.log().record(entry);
+    journal.flush().map(|()| is_storable)
 }
 
-fn settle(journal: &mut FileJournal, numbers: impl IntoIterator<Item = u64>) {
+fn settle(journal: &mut Journal, numbers: impl IntoIterator<Item = u64>) {
     let settled = Settled {
         numbers: numbers.into_iter().map(DeliveryNumber).collect(),
         how: Settlement::Published,
     };
-    let entry = Entry::Settled(&settled);
-    journal.append(&[entry], Durability::Written).unwrap();
-    journal.tidy().unwrap();
+    journal.log().record(Entry::Settled(&settled));
+    journal.flush().unwrap();
 }
 
-fn send(journal: &mut FileJournal, commit: char, numbers: impl IntoIterator<Item = u64>) -> Sent {
+fn send(journal: &mut Journal, commit: char, numbers: impl IntoIterator<Item = u64>) -> Sent {
     let sent = Sent {
         commit: model::CommitId::new(commit.to_string().repeat(40)).unwrap(),
         on: None,
         saves: Vec::new(),
         numbers: numbers.into_iter().map(DeliveryNumber).collect(),
     };
-    let entry = Entry::Sent(&sent);
-    journal.append(&[entry], Durability::Synced).unwrap();
+    journal.log().record(Entry::Sent(&sent));
+    journal.flush().unwrap();
     sent
 }
 
@@ -202,8 +209,10 @@ fn a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
     let settled_at = frame::read(&whole).frames.last().unwrap().span.end;
     for cut in 0..=whole.len() {
         fs::write(scene.path(), &whole[..cut]).unwrap();
-        let mut recovered = Recovered::default();
-        scene.journal().read(&mut recovered).unwrap();
+        let mut losses = Vec::new();
+        let stored = file::read(&scene.path(), &mut losses).unwrap();
+        let recovered = scene.journal().log().load(stored);
+        losses.extend(recovered.losses.clone());
         let mut expected: Vec<u64> = (1..)
             .zip(records)
             .filter(|(_, end)| **end <= cut)
@@ -213,7 +222,7 @@ fn a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
             expected.retain(|number| *number != 2);
         }
         assert_eq!(numbers(&recovered), expected, "cut at {cut}");
-        assert_eq!(recovered.losses.is_empty(), cut == 0 || cut >= *header);
+        assert_eq!(losses.is_empty(), cut == 0 || cut >= *header);
         // What a start leaves on the disk says the same; not at every offset, because it waits for the disk.
         if cut % 97 == 0 {
             scene.start();
@@ -279,13 +288,11 @@ fn a_secret_is_kept_encrypted_and_opens_with_its_key_only() {
         DeliveryNumber(2),
         "its number is not given again"
     );
-    let appended = accept(&mut journal, 2, &secret).unwrap();
-    assert_eq!((appended.kept, appended.unkeyed), (1, 0));
+    assert!(accept(&mut journal, 2, &secret).unwrap());
     drop(journal);
     scene.key = None;
     let (mut journal, _) = scene.start();
-    let appended = accept(&mut journal, 3, &secret).unwrap();
-    assert_eq!((appended.kept, appended.unkeyed), (0, 1));
+    assert!(!accept(&mut journal, 3, &secret).unwrap());
     let removal = Delivery {
         change: Change::Remove {
             id: secret.object_id().clone(),
@@ -294,7 +301,7 @@ fn a_secret_is_kept_encrypted_and_opens_with_its_key_only() {
         },
         ..secret
     };
-    assert_eq!(accept(&mut journal, 4, &removal).unwrap().kept, 1);
+    assert!(accept(&mut journal, 4, &removal).unwrap());
     drop(journal);
     assert_eq!(numbers(&scene.start().1), [4]);
 }
@@ -305,12 +312,9 @@ fn no_number_is_given_twice_also_of_what_was_sent_and_not_written_down() {
     // The second change was accepted without being written down, and sent along with the first.
     send(&mut journal, 'a', [1, 2]);
     drop(journal);
-    let (mut journal, recovered) = scene.start();
+    let (_, recovered) = scene.start();
     assert_eq!(numbers(&recovered), [1]);
     assert_eq!(recovered.next, DeliveryNumber(3));
-    settle(&mut journal, [5]);
-    drop(journal);
-    assert_eq!(scene.start().1.next, DeliveryNumber(6));
 }
 
 #[test]
@@ -323,10 +327,10 @@ fn a_journal_that_cannot_be_read_is_put_aside_and_not_written_over() {
     fs::rename(scene.path(), &elsewhere).unwrap();
     fs::create_dir(scene.path()).unwrap();
     let (mut journal, recovered) = scene.start();
-    assert!(recovered.trouble.is_some() && recovered.deliveries.is_empty());
+    assert!(recovered.error.is_some() && recovered.deliveries.is_empty());
     fs::remove_dir(scene.path()).unwrap();
     fs::rename(&elsewhere, scene.path()).unwrap();
-    journal.repair().unwrap();
+    journal.flush().unwrap();
     accept(&mut journal, 7, &some(1)[0]).unwrap();
     assert_eq!(
         fs::read(scene.path().with_extension("unread")).unwrap(),
@@ -364,7 +368,7 @@ fn who_waits_for_a_lock_that_is_removed_waits_for_the_one_in_its_place() {
             std::thread::yield_now();
         }
         fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
-        first.repair().unwrap();
+        first.flush().unwrap();
         accept(&mut first, 2, &some(2)[1]).unwrap();
         assert!(!second.is_finished());
         drop(first);
@@ -385,11 +389,11 @@ fn what_another_process_began_in_a_new_folder_is_not_written_over() {
     fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
     let (mut second, _) = scene.start();
     accept(&mut second, 7, &some(2)[1]).unwrap();
-    let error = first.repair().unwrap_err();
+    let error = first.flush().unwrap_err();
     assert!(matches!(error, JournalError::Taken { .. }), "{error}");
     let theirs = scene.bytes();
     drop(second);
-    first.repair().unwrap();
+    first.flush().unwrap();
     assert_eq!(
         fs::read(scene.path().with_extension("unread")).unwrap(),
         theirs
@@ -399,16 +403,23 @@ fn what_another_process_began_in_a_new_folder_is_not_written_over() {
 }
 
 #[test]
-fn a_key_that_comes_later_keeps_what_is_sensitive_from_then_on() {
+fn a_sensitive_change_is_stored_once_there_is_a_key() {
     let scene = Scene::new();
     let keys = board::Publisher::new(None);
-    let mut journal = FileJournal::with_key_of(&scene.path(), owner("one"), keys.reader());
-    assert!(journal.recover().trouble.is_none());
+    let mut journal = Journal::new(
+        owner("one"),
+        keys.reader(),
+        Box::new(FileStore::new(&scene.path())),
+    );
+    assert!(journal.recover().error.is_none());
     let secret = delivery("Secret", "db", "hunter2", "alice");
-    let kept = |appended: Appended| (appended.kept, appended.unkeyed);
-    assert_eq!(kept(accept(&mut journal, 1, &secret).unwrap()), (0, 1));
+    assert!(!accept(&mut journal, 1, &secret).unwrap());
+    assert!(!accept(&mut journal, 2, &secret).unwrap());
+    settle(&mut journal, [1]);
+    assert!(journal.log().has_unkeyed());
     keys.set(Some(key(1)));
-    assert_eq!(kept(accept(&mut journal, 2, &secret).unwrap()), (1, 0));
+    journal.flush().unwrap();
+    assert!(!journal.log().has_unkeyed());
     drop(journal);
     assert_eq!(numbers(&scene.start().1), [2]);
 }
@@ -417,7 +428,7 @@ fn a_key_that_comes_later_keeps_what_is_sensitive_from_then_on() {
 fn writes_of_another_repository_are_never_replayed() {
     let (scene, journal) = Scene::with(&some(2));
     drop(journal);
-    let mut other = FileJournal::new(&scene.path(), owner("another"), scene.key.clone());
+    let mut other = scene.journal_of("another");
     let recovered = other.recover();
     assert!(recovered.deliveries.is_empty());
     assert!(
@@ -431,19 +442,14 @@ fn writes_of_another_repository_are_never_replayed() {
 #[test]
 fn what_a_journal_holds_that_nobody_writes_is_counted_without_its_key() {
     let (scene, mut journal) = Scene::with(&some(3));
-    let settled = Settled {
-        numbers: Numbers::one(DeliveryNumber(2)),
-        how: Settlement::Published,
-    };
-    let entries = [Entry::Settled(&settled)];
-    journal.append(&entries, Durability::Written).unwrap();
+    settle(&mut journal, [2]);
     drop(journal);
     let before = scene.bytes();
-    let left = file::Left::read(&scene.path()).unwrap();
+    let left = FileStore::summary(&scene.path()).unwrap();
     assert_eq!((left.unsettled, left.owner), (2, Some(owner("one"))));
     assert_eq!(scene.bytes(), before);
-    let none = file::Left::read(&scene.folder.path().join("nothing")).unwrap();
-    assert_eq!(none, file::Left::default());
+    let none = FileStore::summary(&scene.folder.path().join("nothing")).unwrap();
+    assert_eq!(none, Summary::default());
 }
 
 #[test]
@@ -457,7 +463,7 @@ fn a_format_of_another_version_is_not_guessed_at() {
         "{{\"version\":2,\"owner\":{}}}",
         serde_json::to_string(&owner("one")).unwrap()
     );
-    frame::put(&mut bytes, 1, header.as_bytes());
+    frame::put(&mut bytes, &[&[1], header.as_bytes()].concat());
     fs::write(scene.path(), bytes).unwrap();
     let (_, recovered) = scene.start();
     assert!(recovered.losses[0].contains("format 2"), "{recovered:?}");
@@ -509,9 +515,6 @@ fn a_file_that_disappears_is_noticed_and_made_anew_with_what_it_held() {
     let all = some(3);
     let (scene, mut journal) = Scene::with(&all[..2]);
     fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
-    let error = accept(&mut journal, 3, &all[2]).unwrap_err();
-    assert!(matches!(error, JournalError::Vanished { .. }), "{error}");
-    journal.repair().unwrap();
     accept(&mut journal, 3, &all[2]).unwrap();
     let lock = File::open(scene.path().with_extension("lock")).unwrap();
     assert!(lock.try_lock().is_err(), "it has one writer all the same");
@@ -528,21 +531,15 @@ fn a_full_disk_is_told_and_the_journal_works_again_when_there_is_room() {
     symlink("/dev/full", &successor).unwrap();
     let (mut journal, recovered) = scene.start();
     assert_eq!(numbers(&recovered), [1], "what is there can be read");
-    let trouble = recovered.trouble.unwrap().to_string();
-    assert!(trouble.contains("writing the replacement for"), "{trouble}");
-    assert!(trouble.contains("free space"), "{trouble}");
-    let error = accept(&mut journal, 2, &all[1]).unwrap_err();
-    assert!(matches!(error, JournalError::Closed { .. }), "{error}");
-    assert!(journal.repair().is_err());
+    let error = recovered.error.unwrap().to_string();
+    assert!(error.contains("writing the replacement for"), "{error}");
+    assert!(error.contains("free space"), "{error}");
+    accept(&mut journal, 2, &all[1]).unwrap_err();
     fs::remove_file(&successor).unwrap();
-    journal.repair().unwrap();
+    journal.flush().unwrap();
     accept(&mut journal, 3, &all[2]).unwrap();
     drop(journal);
-    assert_eq!(
-        numbers(&scene.start().1),
-        [1, 3],
-        "the second was accepted without it"
-    );
+    assert_eq!(numbers(&scene.start().1), [1, 2, 3]);
 }
 
 #[test]
