@@ -1,4 +1,4 @@
-//! What an earlier release stored is read by this one: journal format 1 and the SOPS fingerprint.
+//! What an earlier release stored is read by this one: journal format 1, in a file and in Redis, and the SOPS fingerprint.
 //!
 //! `data/formats-1` was written by the binary of that release and must never be edited. For a new format, copy the
 //! constant to a new name and run the test with `RECORD_WITH` set to the binary that writes the format.
@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use e2e::current::Scrape;
 use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, Setting, Stage, TEAM};
 use serde_json::{Value, json};
+use testkit::redis::{self, Redis};
 use testkit::wait;
 
 use crate::encrypted::decrypted;
@@ -17,6 +18,23 @@ const FIXTURE: &str = "data/formats-1";
 const KEY_SECRET: &str = "gitops-reverser-fingerprint-key";
 /// The journal is named after the uid of its GitBranch.
 const JOURNAL: &str = "journals/00000000-0000-4000-8000-000000000003";
+const REDIS_KEY: &str = "gitops-reverser:journal:v1:00000000-0000-4000-8000-000000000003";
+/// Prints a hash as lines of a field and its value in hexadecimal.
+const DUMP: &str = "
+local all, lines = redis.call('HGETALL', KEYS[1]), {}
+for i = 1, #all, 2 do
+  lines[#lines + 1] = all[i] .. ' ' .. all[i + 1]:gsub('.', function(c) return ('%02x'):format(c:byte()) end)
+end
+return lines";
+const RESTORE: &str = "
+for field, hex in ARGV[1]:gmatch('(%S+) (%x+)') do
+  redis.call('HSET', KEYS[1], field, (hex:gsub('..', function(h) return string.char(tonumber(h, 16)) end)))
+end";
+
+/// Returns a fixture that depends on the journal's store.
+fn fixture_of(redis: Option<&Redis>, name: &str) -> PathBuf {
+    fixture(if redis.is_some() { "redis" } else { "" }).join(name)
+}
 
 fn fixture(name: &str) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -32,9 +50,18 @@ fn age_key() -> (String, String) {
 
 /// Prepares a mirror with the uids and the repository URL that the journal names. The cluster never has the private
 /// key, so only the fingerprint can show that a file is up to date.
-fn prepare(setting: &Setting) -> Stage {
+fn prepare(setting: &Setting, redis: Option<&Redis>) -> Stage {
     let control_plane = setting.control_plane.clone().start().unwrap();
     let mut stage = Stage::prepare(setting, control_plane).unwrap();
+    if let Some(redis) = redis {
+        let address = format!("--redis-addr={}", redis.address());
+        let flags = ["--journal=redis", "--redis-insecure=true", &address];
+        stage.chart.args.extend(flags.map(str::to_owned));
+        stage
+            .chart
+            .env
+            .insert("REDIS_PASSWORD".to_owned(), redis::PASSWORD.to_owned());
+    }
     // The Git server's port differs in each run, so it acts as the proxy for a fixed name.
     let proxy = format!("http://{}", stage.git.address());
     stage.chart.env.insert("HTTP_PROXY".to_owned(), proxy);
@@ -85,14 +112,17 @@ fn apply(stage: &Stage, kind: &str, name: &str, value: &str) {
 }
 
 /// Lets `binary` mirror four objects, accept three changes during a Git outage, and be killed.
-fn record(binary: PathBuf) {
+fn record(binary: PathBuf, redis: Option<&Redis>) {
     let help = std::process::Command::new(&binary).arg("--help").output();
     let help = String::from_utf8(help.unwrap().stdout).unwrap();
-    let mut stage = prepare(&Setting {
-        program: Some(binary),
-        idle_timeout: "0s".to_owned(),
-        ..Setting::default()
-    });
+    let mut stage = prepare(
+        &Setting {
+            program: Some(binary),
+            idle_timeout: "0s".to_owned(),
+            ..Setting::default()
+        },
+        redis,
+    );
     let is_known = |flag: &String| help.contains(flag.split('=').next().unwrap());
     stage.chart.args.retain(is_known);
     apply(&stage, "ConfigMap", "settings", "first");
@@ -112,7 +142,14 @@ fn record(binary: PathBuf) {
     })
     .unwrap();
     stage.kill_operator();
-    fs::copy(stage.data_folder().join(JOURNAL), fixture("journal")).unwrap();
+    let journal = match redis {
+        Some(redis) => redis
+            .run(&["EVAL", DUMP, "1", REDIS_KEY])
+            .unwrap()
+            .into_bytes(),
+        None => fs::read(stage.data_folder().join(JOURNAL)).unwrap(),
+    };
+    fs::write(fixture_of(redis, "journal"), journal).unwrap();
     let paths = stage.repository.files("main").unwrap();
     let files = paths.into_iter().map(|path| {
         let text = stage.repository.file("main", &path).unwrap();
@@ -121,22 +158,35 @@ fn record(binary: PathBuf) {
     let get = ["get", "secret", KEY_SECRET, "-n", OPERATOR_NAMESPACE];
     let key = stage.admin.json(&get).unwrap();
     let state = json!({"files": files.collect::<Value>(), "fingerprintKey": key["data"]});
-    fs::write(fixture("state.json"), format!("{state:#}\n")).unwrap();
+    fs::write(fixture_of(redis, "state.json"), format!("{state:#}\n")).unwrap();
 }
 
 #[test]
 fn an_old_journal_is_replayed_and_an_old_encrypted_file_causes_no_commit() {
+    replay(None);
+}
+
+#[test]
+fn an_old_journal_in_redis_is_replayed() {
+    replay(Some(&Redis::start().unwrap()));
+}
+
+fn replay(redis: Option<&Redis>) {
     if let Some(binary) = std::env::var_os("RECORD_WITH") {
-        record(binary.into());
+        record(binary.into(), redis);
     }
-    let state: Value = serde_json::from_slice(&fs::read(fixture("state.json")).unwrap()).unwrap();
+    let state: Value =
+        serde_json::from_slice(&fs::read(fixture_of(redis, "state.json")).unwrap()).unwrap();
     let files = state["files"].as_object().unwrap().iter();
     let seed = files.map(|(path, text)| (path.clone(), text.as_str().unwrap().to_owned()));
-    let mut stage = prepare(&Setting {
-        seed: seed.collect(),
-        idle_timeout: "0s".to_owned(),
-        ..Setting::default()
-    });
+    let mut stage = prepare(
+        &Setting {
+            seed: seed.collect(),
+            idle_timeout: "0s".to_owned(),
+            ..Setting::default()
+        },
+        redis,
+    );
     let key = json!({
         "apiVersion": "v1", "kind": "Secret", "data": state["fingerprintKey"],
         "metadata": {"name": KEY_SECRET, "namespace": OPERATOR_NAMESPACE},
@@ -146,9 +196,17 @@ fn an_old_journal_is_replayed_and_an_old_encrypted_file_causes_no_commit() {
     apply(&stage, "ConfigMap", "settings", "latest");
     apply(&stage, "Secret", "rotated", "latest");
     apply(&stage, "Secret", "stable", "first");
-    let journal = stage.data_folder().join(JOURNAL);
-    fs::create_dir_all(journal.parent().unwrap()).unwrap();
-    fs::copy(fixture("journal"), journal).unwrap();
+    if let Some(redis) = redis {
+        let dump = fs::read_to_string(fixture("redis/journal")).unwrap();
+        redis.run(&["FLUSHALL"]).unwrap();
+        redis
+            .run(&["EVAL", RESTORE, "1", REDIS_KEY, &dump])
+            .unwrap();
+    } else {
+        let journal = stage.data_folder().join(JOURNAL);
+        fs::create_dir_all(journal.parent().unwrap()).unwrap();
+        fs::copy(fixture("journal"), journal).unwrap();
+    }
     stage.start_operator().unwrap();
     stage.wait_current("demo").unwrap();
 
