@@ -241,13 +241,14 @@ impl Actor {
         let limit = self.settings.answer_limit;
         let known = Arc::clone(&self.schemas);
         let (cluster, address) = (self.cluster.clone(), self.address.clone());
+        let excluded = self.settings.excluded_groups.clone();
         let discover = async move {
             let scan = discovery::scan(&client, limit).await?;
             let cluster = match cluster {
                 Some(known) => known,
                 None => cluster_id::read(&client, &address, limit).await?,
             };
-            let schemas = schemas::refresh(&client, limit, &scan, &known).await;
+            let schemas = schemas::refresh(&client, limit, &scan, &excluded, &known).await;
             Ok(Discovered {
                 cluster,
                 scan,

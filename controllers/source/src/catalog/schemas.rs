@@ -78,10 +78,10 @@ pub(crate) async fn refresh(
     client: &Client,
     answer_limit: Duration,
     scan: &Scan,
+    excluded_groups: &[String],
     known: &Schemas,
 ) -> Schemas {
-    let custom = |of: &&GroupVersionScan| of.current && !BUILT_IN.contains(&of.group.as_str());
-    let custom: Vec<&GroupVersionScan> = scan.group_versions.iter().filter(custom).collect();
+    let custom = custom_groups(scan, excluded_groups);
     if custom.is_empty() {
         return Schemas::default();
     }
@@ -92,6 +92,14 @@ pub(crate) async fn refresh(
             known.clone()
         }
     }
+}
+
+/// Leaves out the operator's own API, which may still be routed to a leader that hangs.
+fn custom_groups<'a>(scan: &'a Scan, excluded: &[String]) -> Vec<&'a GroupVersionScan> {
+    let is_custom = |of: &&GroupVersionScan| {
+        of.current && !BUILT_IN.contains(&of.group.as_str()) && !excluded.contains(&of.group)
+    };
+    scan.group_versions.iter().filter(is_custom).collect()
 }
 
 async fn read(
@@ -200,6 +208,16 @@ mod tests {
 
     use super::super::fixture::scan;
     use super::*;
+
+    #[test]
+    fn no_schema_is_fetched_for_an_excluded_group() {
+        let scan = scan(&[("own.test/v1", &["views"]), ("example.com/v1", &["bolts"])]);
+        let custom = custom_groups(&scan, &["own.test".to_owned()]);
+        assert_eq!(
+            Vec::from_iter(custom.iter().map(|of| &of.group)),
+            ["example.com"]
+        );
+    }
 
     #[test]
     fn a_document_gives_each_kind_its_schema() {
