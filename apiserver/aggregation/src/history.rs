@@ -53,14 +53,17 @@ impl History {
         }
     }
 
-    /// Returns the changes after a version, or `None` if some of them are forgotten.
+    /// Returns the changes after a version, or `None` if it is not one of this history. A version that only falls
+    /// within its range comes from another process, whose objects were different.
     pub(crate) fn after(
         &self,
         revision: u64,
     ) -> Option<impl DoubleEndedIterator<Item = &Arc<Change>>> {
         let seen = |(change, _): &(Arc<Change>, usize)| change.revision <= revision;
         let first = self.changes.partition_point(seen);
-        (revision >= self.start).then(|| self.changes.range(first..).map(|(change, _)| change))
+        let last_seen = self.changes.range(..first).next_back();
+        let known = last_seen.map_or(self.start, |(change, _)| change.revision);
+        (revision == known).then(|| self.changes.range(first..).map(|(change, _)| change))
     }
 }
 

@@ -158,8 +158,7 @@ impl Snapshot {
         &self,
         revision: u64,
     ) -> Option<impl DoubleEndedIterator<Item = &Arc<Change>>> {
-        let changes = self.history.after(revision);
-        changes.filter(|_| revision <= self.revision)
+        self.history.after(revision)
     }
 
     /// Returns the objects as they were at an earlier version, if the history covers it.
@@ -371,6 +370,18 @@ mod tests {
         publisher.publish(vec![object("x", 1)], at(10));
         assert!(publisher.publish(vec![], at(20)));
         assert_eq!(publisher.reader().now().revision(), 20);
+    }
+
+    #[test]
+    fn a_version_of_another_process_has_no_history() {
+        let mut publisher = SnapshotPublisher::new(Arc::new(Revisions::new()), at(5));
+        publisher.publish(vec![object("x", 1)], at(10));
+        publisher.publish(vec![object("x", 2)], at(20));
+        let snapshot = publisher.reader().now();
+        let known: Vec<_> = (0..30)
+            .filter(|revision| snapshot.changes_after(*revision).is_some())
+            .collect();
+        assert_eq!(known, [5, 10, 20]);
     }
 
     #[test]
