@@ -224,6 +224,7 @@ fn view(buffered_bytes: usize) -> BranchView {
         buffered_bytes,
         publication: Publication::Healthy,
         intake: IntakeState::Open,
+        drain: None,
         journal: JournalState::Healthy,
         last_push: None,
         targets: Default::default(),

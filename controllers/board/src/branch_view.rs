@@ -32,6 +32,8 @@ pub struct BranchView {
     pub publication: Publication,
     /// Whether new changes are accepted.
     pub intake: IntakeState,
+    /// Progress of the drain, once the process is stopping or the branch is being released.
+    pub drain: Option<DrainState>,
     /// Whether accepted changes are kept on the disk until they are settled.
     pub journal: JournalState,
     /// The last push that the server accepted.
@@ -156,6 +158,19 @@ pub enum PublicationErrorKind {
     Signing,
     /// The process cannot be sure that it still holds the leader election Lease.
     NotLeader,
+}
+
+/// Progress of publishing the changes that were accepted before a drain began.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DrainState {
+    /// An attempt is due or running.
+    Publishing,
+    /// An attempt failed, and a later one may succeed.
+    Retrying,
+    /// The host keeps refusing, or allows no further attempt in time.
+    Failed,
+    /// They are published. Later changes may be waiting.
+    Published,
 }
 
 /// Whether the branch accepts new changes.

@@ -20,9 +20,9 @@ pub use applier_view::{
     MAX_LEFTOVERS,
 };
 pub use branch_view::{
-    BaseView, BranchView, CollectionProgress, FolderState, IntakeState, JournalState, LayoutView,
-    ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind, PushView,
-    Retention, StaleRecipients, TargetView, Unobserved, WindowView,
+    BaseView, BranchView, CollectionProgress, DrainState, FolderState, IntakeState, JournalState,
+    LayoutView, ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind,
+    PushView, Retention, StaleRecipients, TargetView, Unobserved, WindowView,
 };
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};

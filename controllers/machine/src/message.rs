@@ -38,7 +38,7 @@ pub enum Event {
     CycleDone(Box<CycleOutcome>),
     /// The running cycle crashed and its local store is lost.
     CycleLost,
-    /// The process is shutting down: publish the remaining writes and stop.
+    /// The watches have stopped: publish the last writes, unless the drain has failed, and stop.
     ShutDown,
 }
 
@@ -74,6 +74,8 @@ pub enum BranchMessage {
     Applier(model::ClaimKey, crate::applier::ApplierReport),
     /// Read the remote's refs and scan the folders again.
     Refresh,
+    /// The process will stop: publish the accepted changes now, and keep accepting new ones.
+    Drain,
     /// The branch is being released: publish or refuse the remaining writes, then stop.
     Retire,
 }

@@ -32,6 +32,7 @@ pub(crate) fn view(state: &BranchState) -> BranchView {
         buffered_bytes: state.buffered(),
         publication: publication(state),
         intake: state.intake(),
+        drain: state.drain_state(),
         journal: JournalState::Off,
         last_push: state.last_push().cloned(),
         appliers: state.applier_views(),

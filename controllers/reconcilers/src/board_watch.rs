@@ -358,6 +358,7 @@ mod tests {
             buffered_bytes: 0,
             publication: Publication::Healthy,
             intake: IntakeState::Open,
+            drain: None,
             journal: JournalState::Healthy,
             last_push: None,
             targets: targets.iter().map(of).collect(),

@@ -2,7 +2,8 @@
 //!
 //! [`BranchState::step`] takes a time and an event and returns effects. It owns all mutable state of a branch.
 //! [`window`] collects changes, [`writes`] queues them, [`targets`] tracks each folder, [`retry`] handles backoff,
-//! [`permit`] gates cycles, and [`recovery`] handles a previous writer's journal. This file sequences them.
+//! [`permit`] gates cycles, [`recovery`] handles a previous writer's journal, and [`shutdown`] ends the writer. This
+//! file sequences them.
 
 mod applies;
 mod gaps;
@@ -12,6 +13,7 @@ mod recovery;
 mod removals;
 mod retry;
 mod saves;
+mod shutdown;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -22,7 +24,7 @@ mod writes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use board::{BranchView, IntakeState, ProvedBy, PublicationErrorKind, PushView};
+use board::{BranchView, IntakeState, ProvedBy, PushView};
 use model::{
     BranchName, Collection, CommitId, Gap, GitBranchKey, Millis, Now, RepositoryId, Signature,
     TargetKey,
@@ -37,6 +39,8 @@ use permit::CycleState;
 use recovery::Recovery;
 use removals::Removals;
 pub use retry::RetryClock;
+pub use shutdown::FINAL_PUSH_TIMEOUT;
+use shutdown::{Drain, Stopping};
 pub use targets::{TargetState, Targets};
 pub use window::OpenWindow;
 pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
@@ -124,26 +128,13 @@ pub struct BranchState {
     settled: Vec<Settled>,
     /// Accepted changes dropped in this step.
     dropped: Vec<Dropped>,
+    drain: Option<Drain>,
     stopping: Option<Stopping>,
     stopped: bool,
 }
 
-/// How often a push may be refused while the process stops. An outage is retried for the whole budget instead.
-const MAX_DRAIN_ATTEMPTS: u32 = 4;
-
 /// How often the remote is read while a target has refusals. A fix in Git causes no Kubernetes event.
 const RECHECK_INTERVAL: Millis = 10_000;
-
-/// State of a drain before stopping.
-#[derive(Debug, Clone, Copy)]
-struct Stopping {
-    /// The monotonic moment after which nothing is tried again.
-    give_up_at: Millis,
-    /// How many attempts failed since the process began to stop.
-    failures: u32,
-    /// Whether attempts go on until `give_up_at`.
-    insist: bool,
-}
 
 impl BranchState {
     /// Creates the initial state. The first step requests a read of the remote.
@@ -175,6 +166,7 @@ impl BranchState {
             applies: applies::Applies::default(),
             settled: Vec::new(),
             dropped: Vec::new(),
+            drain: None,
             stopping: None,
             stopped: false,
         }
@@ -205,7 +197,7 @@ impl BranchState {
             Event::PermitGranted => self.start_cycle(now, &mut effects),
             Event::CycleDone(outcome) => self.take_outcome(now, *outcome, &mut effects),
             Event::CycleLost => self.take_loss(now),
-            Event::ShutDown => self.stop(now, false),
+            Event::ShutDown => self.shut_down(now),
         }
         self.resume_removals(now);
         self.close_window_if_due(now);
@@ -237,16 +229,11 @@ impl BranchState {
             CycleState::Rests => self.next_cycle_at(),
             CycleState::Waits { .. } | CycleState::Runs => self.cycle.report_at(),
         };
-        // The drain deadline does not apply while a cycle runs; its end is awaited.
-        let give_up = self
-            .stopping
-            .filter(|stopping| self.cycle != CycleState::Runs && !self.waits_insisting(*stopping))
-            .map(|stopping| stopping.give_up_at);
         let waiting = self.recovery.waits_until();
         [
             window,
             cycle,
-            give_up,
+            self.give_up_at(),
             waiting,
             self.saves.next_deadline(),
             self.applies.next_deadline(),
@@ -332,28 +319,8 @@ impl BranchState {
                 self.ls_remote_wanted = true;
             }
             BranchMessage::Refresh => self.ls_remote_wanted = true,
-            BranchMessage::Retire => self.stop(now, true),
-        }
-    }
-
-    fn stop(&mut self, now: Now, insist: bool) {
-        self.close_window(now);
-        match &mut self.stopping {
-            // Shutdown waits less long than a retiring branch does.
-            Some(stopping) if stopping.insist && !insist => {
-                stopping.insist = false;
-                self.try_at_once(now);
-            }
-            Some(_) => {}
-            None => {
-                let give_up_at = now.monotonic.saturating_add(self.settings.cycle_budget);
-                self.stopping = Some(Stopping {
-                    give_up_at,
-                    failures: 0,
-                    insist,
-                });
-                self.try_at_once(now);
-            }
+            BranchMessage::Drain => self.begin_drain(now),
+            BranchMessage::Retire => self.retire(now),
         }
     }
 
@@ -397,7 +364,7 @@ impl BranchState {
         let is_snapshot = |write: &Arc<PendingWrite>| write.source == WriteSource::Resync;
         let is_first =
             self.pending.iter().any(is_snapshot) && self.targets.awaits_first_snapshot_push();
-        if is_first || self.applies.is_flushing() {
+        if is_first || self.applies.is_flushing() || self.has_writes_to_drain() {
             return 0;
         }
         match (&self.last_push, self.stopping) {
@@ -438,41 +405,6 @@ impl BranchState {
         self.ls_remote_wanted = false;
         self.cycle = CycleState::Runs;
         effects.push(Effect::RunCycle(Box::new(request)));
-    }
-
-    /// Returns whether a retiring branch is waiting for a permit. It gets its attempt however long the queue is.
-    fn waits_insisting(&self, stopping: Stopping) -> bool {
-        stopping.insist && matches!(self.cycle, CycleState::Waits { .. })
-    }
-
-    fn end_if_done(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let Some(stopping) = self.stopping else {
-            return;
-        };
-        if self.cycle == CycleState::Runs || self.stopped {
-            return;
-        }
-        let unpublished =
-            self.drafts.len() + self.pending.len() + usize::from(self.recovery.is_unresolved());
-        let out_of_time = now.monotonic >= stopping.give_up_at && !self.waits_insisting(stopping);
-        let retry_at = self.retry.as_ref().map(|retry| retry.retry_at.monotonic);
-        let may_pass = self.retry.as_ref().is_some_and(|retry| {
-            matches!(
-                retry.cycle_error,
-                PublicationErrorKind::Unreachable | PublicationErrorKind::Contended
-            )
-        });
-        let is_hopeless = (stopping.failures >= MAX_DRAIN_ATTEMPTS && !may_pass)
-            || (!stopping.insist && retry_at >= Some(stopping.give_up_at));
-        if unpublished == 0 || out_of_time || is_hopeless {
-            self.stopped = true;
-            if stopping.insist {
-                self.give_up_saves(now, effects);
-            }
-            let unpublished =
-                unpublished + self.removals.deferred_count() + self.applies.parked_count(None);
-            effects.push(Effect::Stopped { unpublished });
-        }
     }
 
     /// Pauses intake while the buffer is full. During an outage it stays paused until a push lands, even if room is

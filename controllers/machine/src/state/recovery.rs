@@ -116,6 +116,7 @@ impl Recovery {
             | BranchMessage::Refresh
             | BranchMessage::PushNotice
             | BranchMessage::ForgetSave(_)
+            | BranchMessage::Drain
             | BranchMessage::Retire => Some(message),
             BranchMessage::Deliver(_)
             | BranchMessage::Snapshot(_)

@@ -25,16 +25,9 @@ impl BranchState {
     pub(super) fn wait_out(&mut self, now: Now, cycle_error: CycleError) {
         let before = self.retry.take();
         let attempts = before.as_ref().map_or(0, |retry| retry.attempts) + 1;
-        let wait = match self.stopping.as_mut().filter(|stopping| !stopping.insist) {
+        let wait = match self.count_shutdown_failure() {
             // Shutdown uses the same short delays as a lost race.
-            Some(stopping) => {
-                stopping.failures += 1;
-                wait_after(
-                    PublicationErrorKind::Contended,
-                    stopping.failures,
-                    &self.settings,
-                )
-            }
+            Some(failures) => wait_after(PublicationErrorKind::Contended, failures, &self.settings),
             None => wait_after(cycle_error.kind, attempts, &self.settings),
         };
         let wait = wait.max(cycle_error.not_before.unwrap_or(0));

@@ -4,6 +4,7 @@ mod applies;
 mod checkpoints;
 mod refused_folder;
 mod saves;
+mod shutdown;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -750,25 +751,6 @@ fn an_idle_branch_is_looked_at_again_after_the_interval() {
     assert!(world.running.is_none());
     world.pass(2_000);
     assert!(world.running.clone().unwrap().ls_remote);
-}
-
-#[test]
-fn shutting_down_publishes_what_is_open_and_retries_an_outage_for_its_whole_budget() {
-    for (failures, unpublished) in [(0, 0), (1, 0), (3, 0), (20, 0), (40, 1)] {
-        let mut world = World::settled();
-        world.send(delivery("a", "x", 1, "alice"));
-        world.feed(Event::ShutDown);
-        for _ in 0..failures {
-            world.end_cycle(End::Unreachable);
-            world.pass(11_000);
-        }
-        world.end_cycle(End::Works);
-        assert_eq!(
-            world.stopped,
-            Some(unpublished),
-            "after {failures} failures"
-        );
-    }
 }
 
 #[test]

@@ -53,6 +53,7 @@ fn view(publication: Publication) -> BranchView {
         buffered_bytes: 0,
         publication,
         intake: IntakeState::Open,
+        drain: None,
         journal: JournalState::Healthy,
         last_push: None,
         targets: Default::default(),

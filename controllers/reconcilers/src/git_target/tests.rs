@@ -122,6 +122,7 @@ fn branch_view(target: TargetView, publication: Publication) -> Arc<BranchView> 
         buffered_bytes: 0,
         publication,
         intake: IntakeState::Open,
+        drain: None,
         journal: JournalState::Healthy,
         last_push: None,
         targets: BTreeMap::from([(key(), target)]),

@@ -126,7 +126,7 @@ impl BranchState {
             Control::Held { held_by: None } if applier.targets.is_empty() => {
                 "no GitTarget names the claim"
             }
-            _ if self.stopping.is_some() => "the operator is shutting down",
+            _ if self.is_winding_down() => "the operator is shutting down",
             _ if self.tip().is_none() => "the branch is not on the remote yet",
             _ if self.saves.is_collecting() => "a CommitRequest is collecting changes",
             _ if !applier.parked.is_empty() => "removals are being classified",
@@ -192,7 +192,7 @@ impl BranchState {
         applier.phase = Phase::Idle;
         let can_start =
             applier.control == Control::Held { held_by: None } && !applier.targets.is_empty();
-        let Some(commit) = tip.filter(|_| can_start && self.stopping.is_none()) else {
+        let Some(commit) = tip.filter(|_| can_start && !self.is_winding_down()) else {
             return;
         };
         let reasons = std::mem::take(&mut applier.due);
@@ -244,7 +244,7 @@ impl BranchState {
         }
         let has_moved = tips.newest_foreign > attempt.position;
         let usable = position.filter(|at| *at >= attempt.position.max(tips.newest_foreign));
-        let Some(position) = usable.filter(|_| self.stopping.is_none()) else {
+        let Some(position) = usable.filter(|_| !self.is_winding_down()) else {
             let message = format!(
                 "the applier's source is at commit {}, and commit {} is to be applied",
                 commit.short(),
