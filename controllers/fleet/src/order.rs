@@ -134,6 +134,11 @@ pub(crate) enum Command {
     Withdraw(TargetKey),
     Resync(TargetKey, Option<Collection>),
     DropStrayStores(BTreeSet<Uid>),
+    Barrier(oneshot::Sender<()>),
+    Drain {
+        is_journal_durable: bool,
+        done: oneshot::Sender<()>,
+    },
 }
 
 impl FleetHandle {
@@ -250,6 +255,25 @@ impl FleetHandle {
     /// Fails when the fleet has stopped.
     pub async fn acknowledge_gaps(&self, target: &TargetKey) -> Result<(), FleetGone> {
         self.send(Command::AcknowledgeGaps(target.clone())).await
+    }
+
+    /// Returns once the fleet has carried out every earlier request, or has stopped.
+    pub async fn barrier(&self) {
+        let (reply, answer) = oneshot::channel();
+        let _gone = self.send(Command::Barrier(reply)).await;
+        let _gone = answer.await;
+    }
+
+    /// Has every branch writer publish its accepted changes, while the watches keep running. Returns once the fleet
+    /// can be stopped. `is_journal_durable` says whether the next process will find the journals.
+    pub async fn drain(&self, is_journal_durable: bool) {
+        let (done, answer) = oneshot::channel();
+        let drain = Command::Drain {
+            is_journal_durable,
+            done,
+        };
+        let _gone = self.send(drain).await;
+        let _gone = answer.await;
     }
 
     /// Returns the current resourceVersion of each collection of a target. Those that cannot be read are left out.

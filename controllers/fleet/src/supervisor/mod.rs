@@ -2,6 +2,7 @@
 
 mod local_stores;
 mod published;
+mod shutdown;
 mod sources;
 #[cfg(test)]
 mod tests;
@@ -31,10 +32,6 @@ use crate::workers::{BranchSlot, Lookups, SourceSlot, enlist_branch, enlist_sour
 
 /// How many commands may wait.
 const INBOX_CAPACITY: usize = 64;
-/// Time that actors get to exit after the shutdown budget has run out and their Git sessions were aborted.
-const CUT_OFF: Duration = Duration::from_secs(3);
-/// How long branch writers keep accepting changes from sources that are stopping.
-const SOURCE_STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Configuration and shared dependencies of the actors.
 #[derive(Clone)]
@@ -72,6 +69,7 @@ pub struct Fleet {
     next_incarnation: Incarnation,
     /// Aborts all Git sessions.
     calls: CancellationToken,
+    drain: Option<shutdown::Drain>,
 }
 
 /// The actor to restart.
@@ -104,6 +102,7 @@ impl Fleet {
             restarts: Restarts::default(),
             next_incarnation: 1,
             calls: CancellationToken::new(),
+            drain: None,
         };
         (fleet, handle)
     }
@@ -118,20 +117,24 @@ impl Fleet {
         self.lookups.shared_journals = Some(journals);
     }
 
-    /// Runs until the token is cancelled, then stops the watches, drains the branch writers and returns once all have
-    /// exited. Git sessions are aborted when the shutdown budget runs out.
+    /// Runs until the token is cancelled, then stops the watches, lets the branch writers make their final push and
+    /// returns once all have exited. Call [`FleetHandle::drain`] first. Dropping the future aborts all Git sessions.
     pub async fn run(mut self, shutdown: CancellationToken) {
+        let _abort_sessions = self.calls.clone().drop_guard();
         loop {
+            let drain_check = self.next_drain_check();
             tokio::select! { biased;
                 () = shutdown.cancelled() => break,
                 Some(ended) = self.actors.join_next_with_id() => self.take_end(ended),
                 () = wait_for(self.restarts.next()) => self.restart_due(),
+                () = wait_for(drain_check) => {}
                 command = self.commands.recv() => match command {
                     Some(command) => self.obey(command).await,
                     None => break,
                 },
             }
             self.send_due().await;
+            self.advance_drain().await;
         }
         self.end().await;
     }
@@ -186,6 +189,11 @@ impl Fleet {
                 }
             }
             Command::DropStrayStores(live) => self.drop_stray_stores(live),
+            Command::Barrier(reply) => drop(reply),
+            Command::Drain {
+                is_journal_durable,
+                done,
+            } => self.begin_drain(is_journal_durable, done),
         }
     }
 
@@ -522,50 +530,6 @@ impl Fleet {
     fn new_incarnation(&mut self) -> Incarnation {
         self.next_incarnation += 1;
         self.next_incarnation
-    }
-
-    /// Ends the watches first, so that nothing new arrives, then the branch writers.
-    async fn end(&mut self) {
-        for slot in self.sources.values() {
-            slot.cancel.cancel();
-        }
-        // A watch that ends passes on the changes that still waited for their author.
-        let _expired = tokio::time::timeout(SOURCE_STOP_TIMEOUT, self.sources_ended()).await;
-        for slot in self.branches.values() {
-            slot.cancel.cancel();
-        }
-        let budget = self.settings.shutdown_budget;
-        let in_time = tokio::time::timeout(budget, self.all_ended()).await.is_ok();
-        if !in_time {
-            tracing::warn!("shutdown timed out; aborting open Git sessions");
-        }
-        // Even if all writers have exited: one may have left an abandoned job running.
-        self.calls.cancel();
-        if !in_time
-            && tokio::time::timeout(CUT_OFF, self.all_ended())
-                .await
-                .is_err()
-        {
-            tracing::warn!("exiting with actors still running");
-        }
-    }
-
-    async fn sources_ended(&mut self) {
-        while self
-            .who
-            .values()
-            .any(|key| matches!(key, ActorKey::Source(_)))
-        {
-            let Some(ended) = self.actors.join_next_with_id().await else {
-                return;
-            };
-            self.who
-                .remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
-        }
-    }
-
-    async fn all_ended(&mut self) {
-        while self.actors.join_next().await.is_some() {}
     }
 }
 
