@@ -28,7 +28,7 @@ pub(super) type Body = UnsyncBoxBody<Bytes, Infallible>;
 struct Large;
 
 /// Reads the body of a request, up to the limit.
-pub(super) async fn read(body: Incoming) -> Result<Bytes, Status> {
+async fn read(body: Incoming) -> Result<Bytes, Status> {
     match Limited::new(body, MAX_BODY).collect().await {
         Ok(collected) => Ok(collected.to_bytes()),
         Err(error) if error.is::<LengthLimitError>() => Err(Status::body_too_large(MAX_BODY)),
@@ -53,8 +53,12 @@ pub(super) fn headers_only(mut response: Response<Body>) -> Response<Body> {
 }
 
 /// Streams the events of a watch, which keeps its permit until the body is dropped.
-pub(super) fn stream(watch: Watch, place: OwnedSemaphorePermit) -> Response<Body> {
-    let frames = watch.into_lines().map(move |line| {
+pub(super) fn stream(
+    watch: Watch,
+    place: OwnedSemaphorePermit,
+    until: impl Future<Output = ()> + Send + 'static,
+) -> Response<Body> {
+    let frames = watch.into_lines().take_until(until).map(move |line| {
         let _held = &place;
         Ok(Frame::data(line))
     });
@@ -63,6 +67,28 @@ pub(super) fn stream(watch: Watch, place: OwnedSemaphorePermit) -> Response<Body
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache, private"));
     response
+}
+
+/// The body of a request, which is read when it is first needed. Only a POST has one.
+pub(super) struct RequestBody {
+    unread: Option<Incoming>,
+    bytes: Bytes,
+}
+
+impl RequestBody {
+    pub(super) fn new(method: &http::Method, body: Incoming) -> Self {
+        Self {
+            unread: (method == http::Method::POST).then_some(body),
+            bytes: Bytes::new(),
+        }
+    }
+
+    pub(super) async fn bytes(&mut self) -> Result<Bytes, Status> {
+        if let Some(body) = self.unread.take() {
+            self.bytes = read(body).await?;
+        }
+        Ok(self.bytes.clone())
+    }
 }
 
 /// Compresses the large responses of a service for clients that accept it.

@@ -13,7 +13,8 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio_util::sync::CancellationToken;
 
 use super::ApiServer;
-use super::body::{self, Body};
+use super::body::{self, Body, RequestBody};
+use super::forward::ResourceRequest;
 use crate::answer::{self, Request};
 use crate::authenticate::{
     Authentication, CredentialError, Presented, authenticate, strip_identity,
@@ -93,17 +94,20 @@ impl ApiServer {
         let options = answer::check(&self.group, route, request)?;
         let attributes = self.attributes(head, route, &options);
         let _place = self.place(&user, route)?;
-        match self.responsible_for(route) {
-            Leader::ThisProcess => {}
-            // A request is forwarded only once, so that replicas with an outdated view cannot form a loop.
-            Leader::At(leader) if !is_forwarded && options.watch => {
-                return self.forward_watch(leader, &user, head, stop).await;
-            }
-            Leader::At(leader) if !is_forwarded => {
-                return self.forward(leader, &user, head, body).await;
-            }
-            Leader::At(_) | Leader::Unknown => {
-                return Err(Status::no_leader("no leader is available, try again"));
+        let mut body = RequestBody::new(&head.method, body);
+        // Every replica serves the static documents.
+        if matches!(route, Route::Collection { .. } | Route::Object { .. }) {
+            let request = ResourceRequest {
+                user: &user,
+                head,
+                is_watch: options.watch,
+                is_forwarded,
+            };
+            if let Some(response) = self
+                .forward_unless_leading(request, &mut body, stop)
+                .await?
+            {
+                return Ok(response);
             }
         }
         self.authorize(&user, &attributes).await?;
@@ -128,12 +132,10 @@ impl ApiServer {
             };
             let place = Arc::clone(&self.watches).try_acquire_owned();
             let place = place.map_err(|_| Status::too_many_requests())?;
-            return Ok(body::stream(Watch::open(watch).await?, place));
+            let replaced = self.replaced(Leader::ThisProcess);
+            return Ok(body::stream(Watch::open(watch).await?, place, replaced));
         }
-        let body = match head.method {
-            Method::POST => body::read(body).await?,
-            _ => Bytes::new(),
-        };
+        let body = body.bytes().await?;
         let request = Request {
             body: &body,
             ..request
@@ -141,14 +143,6 @@ impl ApiServer {
         let (group, documents, now) = (&self.group, &self.documents, Timestamp::now());
         let answer = answer::answer(group, documents, route, request, &options, &caller, now);
         answer.await.map(body::whole)
-    }
-
-    /// Only resources need the leader; every replica serves the static documents.
-    fn responsible_for(&self, route: &Route<'_>) -> Leader {
-        match (&self.leader, route) {
-            (Some(leader), Route::Collection { .. } | Route::Object { .. }) => *leader.borrow(),
-            _ => Leader::ThisProcess,
-        }
     }
 
     /// Authenticates the caller and removes the identity headers.

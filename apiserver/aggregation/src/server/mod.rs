@@ -1,6 +1,6 @@
 //! The HTTPS server.
 //!
-//! [`handler`] authenticates, authorizes and answers one request; [`forward`] passes it to the leader, and
+//! [`handler`] authenticates, authorizes and answers one request; [`forward`] finds the replica for it, and
 //! [`connection`] accepts and drains connections.
 
 mod activity;
@@ -61,6 +61,8 @@ pub struct Limits {
     pub connections: usize,
     /// The timeout of one request.
     pub answer: Duration,
+    /// How long a resource request waits for a leader that has loaded its state, before it gets HTTP 503.
+    pub handover: Duration,
     /// The timeout of a TLS handshake.
     pub handshake: Duration,
     /// The time that open connections get to finish after the server stops accepting.
@@ -75,6 +77,7 @@ impl Limits {
         watches: 1000,
         connections: 1024,
         answer: Duration::from_secs(50),
+        handover: Duration::from_secs(5),
         handshake: Duration::from_secs(10),
         drain: Duration::from_secs(30),
     };
@@ -103,6 +106,8 @@ pub struct ApiServer {
     forwarded_watches: Arc<Semaphore>,
     /// `None` for a server without replicas.
     leader: Option<watch::Receiver<Leader>>,
+    /// `None` if the resources are complete from the start.
+    loaded: Option<CancellationToken>,
     // When a refused credential was last logged, so that a stranger cannot fill the log.
     last_rejection_logged: AtomicU64,
 }
@@ -124,6 +129,7 @@ impl ApiServer {
                 parts.limits.watches.div_ceil(FORWARDED_WATCHES_DIVISOR),
             )),
             leader: None,
+            loaded: None,
             limits: parts.limits,
             last_rejection_logged: AtomicU64::new(0),
         }
@@ -133,6 +139,13 @@ impl ApiServer {
     #[must_use]
     pub fn with_leader(mut self, leader: watch::Receiver<Leader>) -> Self {
         self.leader = Some(leader);
+        self
+    }
+
+    /// Serves resources only after `loaded` is cancelled, because clients take an incomplete list for deletions.
+    #[must_use]
+    pub fn once_loaded(mut self, loaded: CancellationToken) -> Self {
+        self.loaded = Some(loaded);
         self
     }
 

@@ -80,10 +80,17 @@ struct Running {
     stop: CancellationToken,
     port: u16,
     leader: watch::Sender<Leader>,
+    loaded: CancellationToken,
     tasks: JoinSet<()>,
 }
 
 async fn start(limits: Limits) -> Running {
+    let running = start_loading(limits, group()).await;
+    running.loaded.cancel();
+    running
+}
+
+async fn start_loading(limits: Limits, group: aggregation::ApiGroup) -> Running {
     let serving = Authority::new("serving-ca");
     let certificate = Arc::new(ServingCertificate::new());
     let identity = serving.server("server");
@@ -99,7 +106,7 @@ async fn start(limits: Limits) -> Running {
     let leaving = CancellationToken::new();
     let leader = watch::Sender::new(Leader::ThisProcess);
     let server = ApiServer::new(Parts {
-        group: group(),
+        group,
         version: VersionInfo {
             version: "1.2.3".to_owned(),
             source_revision: String::new(),
@@ -111,7 +118,9 @@ async fn start(limits: Limits) -> Running {
         leaving: leaving.clone(),
         limits,
     });
-    let server = Arc::new(server.with_leader(leader.subscribe()));
+    let loaded = CancellationToken::new();
+    let server = server.with_leader(leader.subscribe());
+    let server = Arc::new(server.once_loaded(loaded.clone()));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let stop = CancellationToken::new();
@@ -129,6 +138,7 @@ async fn start(limits: Limits) -> Running {
         stop,
         port,
         leader,
+        loaded,
         tasks,
     }
 }
@@ -469,9 +479,14 @@ impl Running {
     }
 }
 
+const NO_WAIT: Limits = Limits {
+    handover: Duration::ZERO,
+    ..Limits::STANDARD
+};
+
 /// Starts a standby and its leader, which serve the same certificate. Each trusts another front proxy.
 async fn standby_and_leader() -> (Running, Running) {
-    let (standby, leader) = (start(Limits::STANDARD).await, start(Limits::STANDARD).await);
+    let (standby, leader) = (start(NO_WAIT).await, start(NO_WAIT).await);
     let shared = standby.serving.server("shared");
     for replica in [&standby, &leader] {
         let certificate = &replica.certificate;
@@ -528,4 +543,64 @@ async fn only_a_holder_of_the_serving_key_forwards_or_is_forwarded_to() {
     leader.certificate.install(chain, key).unwrap();
     let (code, body) = standby.ask(Some(&proxy), H2, RED, &jane()).await;
     assert!(code == 503 && body.contains("certificate"), "{code} {body}");
+}
+
+#[tokio::test]
+async fn a_leader_serves_no_resources_before_it_has_loaded_them() {
+    let running = start_loading(NO_WAIT, group()).await;
+    let proxy = running.front.client("front-proxy-client", &[]);
+    let jane = jane();
+    let ask = |target| running.ask(Some(&proxy), H2, target, &jane);
+    let (code, body) = ask(RED).await;
+    assert!(
+        code == 503 && body.contains("retryAfterSeconds"),
+        "{code} {body}"
+    );
+    assert_eq!(ask("/apis/example.test/v1").await.0, 200);
+    running.loaded.cancel();
+    assert_eq!(ask(RED).await.0, 200);
+}
+
+#[tokio::test]
+async fn a_request_waits_through_a_handover() {
+    let limits = Limits {
+        handover: Duration::from_secs(40),
+        ..Limits::STANDARD
+    };
+    let standby = start_loading(limits, group()).await;
+    let proxy = standby.front.client("front-proxy-client", &[]);
+    let hung = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    standby
+        .leader
+        .send_replace(Leader::At(hung.local_addr().unwrap()));
+    let take_over = async {
+        let _forwarded = hung.accept().await.unwrap();
+        for leader in [Leader::Unknown, Leader::ThisProcess] {
+            standby.leader.send_replace(leader);
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        standby.loaded.cancel();
+    };
+    let jane = jane();
+    let ((code, body), ()) = tokio::join!(standby.ask(Some(&proxy), H2, RED, &jane), take_over);
+    assert_eq!(code, 200, "{body}");
+}
+
+#[tokio::test]
+async fn a_watch_ends_when_its_server_stops_leading() {
+    let running = start_loading(NO_WAIT, crate::verbs::watchable_group()).await;
+    running.loaded.cancel();
+    let proxy = running.front.client("front-proxy-client", &[]);
+    let io = TokioIo::new(running.connect(Some(&proxy), H1).await);
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(io).await.unwrap();
+    let mut tasks = JoinSet::new();
+    tasks.spawn(connection);
+    let request = Request::get("/apis/example.test/v1/widgets?watch=true")
+        .header("x-remote-user", "root")
+        .header("x-remote-group", "system:masters");
+    let request = request.body(Empty::<Bytes>::new()).unwrap();
+    let response = sender.send_request(request).await.unwrap();
+    running.leader.send_replace(Leader::Unknown);
+    let ended = tokio::time::timeout(Duration::from_secs(60), read(response)).await;
+    assert_eq!(ended.unwrap().0, 200);
 }

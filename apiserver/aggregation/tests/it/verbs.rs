@@ -63,6 +63,11 @@ struct Server {
     stop: CancellationToken,
 }
 
+/// Returns a group whose widgets can be watched.
+pub(crate) fn watchable_group() -> ApiGroup {
+    Server::with(&[]).group
+}
+
 impl Server {
     fn with(names: &[&str]) -> Self {
         let publisher = SnapshotPublisher::new(Arc::new(Revisions::new()), now());
