@@ -106,6 +106,8 @@ pub struct SourceSettings {
 pub struct GitSettings {
     /// Directory of the local stores.
     pub data_folder: PathBuf,
+    /// Whether the next process gets the same directory.
+    pub is_data_folder_persistent: bool,
     /// Bytes that one branch may hold in unpublished writes.
     pub branch_buffer_bytes: u64,
     /// Polling interval for an idle branch; `None` disables polling.
@@ -224,6 +226,7 @@ fn git(flags: &GitFlags) -> GitSettings {
     let interval = flags.git_refresh_interval;
     GitSettings {
         data_folder: flags.data_dir.clone(),
+        is_data_folder_persistent: flags.data_dir_persistent,
         branch_buffer_bytes: flags.branch_buffer_max_size.bytes(),
         refresh_interval: (!interval.is_zero()).then_some(interval),
         push_interval: flags.git_push_interval,

@@ -20,7 +20,7 @@ pub enum Destination {
     Local,
     /// The leader, which listens at this address.
     Leader(SocketAddr),
-    /// No leader is known.
+    /// No leader is known, or it is still starting.
     Nowhere,
 }
 

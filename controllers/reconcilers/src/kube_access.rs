@@ -10,7 +10,7 @@ use kube::config::{
     AuthInfo, Cluster, Config, InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError,
 };
 
-use crate::kube_transport;
+use crate::kube_transport::{self, WriteFence};
 use crate::rate_limit::RateLimit;
 
 /// The error message for a kubeconfig with a proxy.
@@ -47,6 +47,18 @@ pub enum OwnClusterError {
 ///
 /// Fails if there is no usable configuration.
 pub async fn own_client(file: Option<&Path>) -> Result<Client, OwnClusterError> {
+    fenced_own_client(file, WriteFence::default()).await
+}
+
+/// Creates a client like [`own_client`], with its own connections, whose writes pass through a fence.
+///
+/// # Errors
+///
+/// Fails if there is no usable configuration.
+pub async fn fenced_own_client(
+    file: Option<&Path>,
+    fence: WriteFence,
+) -> Result<Client, OwnClusterError> {
     let from_file = match file.map_or_else(Kubeconfig::read, Kubeconfig::read_from) {
         Ok(kubeconfig) if in_use(&kubeconfig).is_some_and(names_a_proxy) => {
             return Err(OwnClusterError::NamesAProxy);
@@ -64,7 +76,7 @@ pub async fn own_client(file: Option<&Path>) -> Result<Client, OwnClusterError> 
         })?,
     };
     config.apply_debug_overrides();
-    match kube_transport::builder(&config) {
+    match kube_transport::builder(&config, fence) {
         Ok(builder) => Ok(builder.build()),
         Err(error) => Err(OwnClusterError::Client(Box::new(error))),
     }
@@ -75,11 +87,12 @@ pub async fn own_client(file: Option<&Path>) -> Result<Client, OwnClusterError> 
 pub(crate) async fn client(
     kubeconfig: Kubeconfig,
     limit: RateLimit,
+    fence: WriteFence,
 ) -> Result<Client, &'static str> {
     let config = config(kubeconfig)
         .await
         .map_err(|error| of_config(&error))?;
-    let builder = kube_transport::builder(&config).map_err(|error| of_client(&error))?;
+    let builder = kube_transport::builder(&config, fence).map_err(|error| of_client(&error))?;
     Ok(builder.with_layer(&limit).build())
 }
 
@@ -188,9 +201,13 @@ mod tests {
             return;
         }
         let _installed = rustls::crypto::ring::default_provider().install_default();
-        let other = client(kubeconfig(SERVER, "token: t"), RateLimit::default())
-            .await
-            .map(drop);
+        let other = client(
+            kubeconfig(SERVER, "token: t"),
+            RateLimit::default(),
+            WriteFence::default(),
+        )
+        .await
+        .map(drop);
         println!("other cluster: {other:?}");
         match own_client(None).await {
             Ok(_) => println!("own cluster: reached"),
@@ -277,10 +294,14 @@ mod tests {
                 "certificates and its key",
             ),
         ] {
-            let problem = client(kubeconfig(&cluster, user), RateLimit::default())
-                .await
-                .err()
-                .unwrap();
+            let problem = client(
+                kubeconfig(&cluster, user),
+                RateLimit::default(),
+                WriteFence::default(),
+            )
+            .await
+            .err()
+            .unwrap();
             assert!(problem.contains(expected), "{problem}");
         }
     }

@@ -11,6 +11,7 @@
 mod convert;
 mod place;
 
+mod first_pass;
 mod follow;
 mod kind;
 mod routes;
@@ -48,6 +49,7 @@ mod fixtures;
 mod run;
 
 pub use git_receiver::ReceiverBackend;
-pub use kube_access::{OwnClusterError, own_client};
+pub use kube_access::{OwnClusterError, fenced_own_client, own_client};
+pub use kube_transport::WriteFence;
 pub use run::{Reconcilers, Stop, describe_metrics};
 pub use settings::{KubeConfigPolicy, Settings};

@@ -26,9 +26,10 @@ use crate::applier_claim::{self, Claim};
 use crate::checkpoints;
 use crate::claims::{self, ClaimRequests};
 use crate::commit_request;
-use crate::context::{Context, Stores};
+use crate::context::{Context, Stores, places};
 use crate::events::{EventRecorder, EventWriter};
 use crate::fingerprint_key::FingerprintKeys;
+use crate::first_pass::FirstPass;
 use crate::follow::{self, Change};
 use crate::git_branch::push_notice::PushNotices;
 use crate::git_receiver::{self, ReceiverBackend, WebhookPaths};
@@ -42,6 +43,8 @@ use crate::{
 
 /// Maximum concurrent connection checks per Git host.
 const MAX_CHECKS_PER_HOST: usize = 8;
+/// Longest wait for the first reconciles, so that one Git host that hangs does not keep the views from everybody.
+const FIRST_PASS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The reconcilers of every kind, ready to be run once.
 pub struct Reconcilers {
@@ -52,6 +55,7 @@ pub struct Reconcilers {
     events: EventWriter,
     request_metrics: commit_request::Metrics,
     dispatcher_starts: Starts,
+    loaded: CancellationToken,
 }
 
 /// Tokens that stop the reconcilers in two steps; the fleet stops between them.
@@ -154,12 +158,18 @@ impl Reconcilers {
             events,
             request_metrics: commit_request::Metrics::register(registrar)?,
             dispatcher_starts,
+            loaded: CancellationToken::new(),
         })
     }
 
     /// Returns what the push receiver needs in order to verify and route deliveries.
     pub fn receiver_backend(&self) -> ReceiverBackend {
         ReceiverBackend(Arc::clone(&self.context))
+    }
+
+    /// Returns a token that is cancelled once the configuration has been read and its actors run.
+    pub fn loaded(&self) -> CancellationToken {
+        self.loaded.clone()
     }
 
     /// Runs until both tokens are cancelled, or until a task exits unexpectedly.
@@ -180,6 +190,7 @@ impl Reconcilers {
         tasks.spawn(reconcile_everything(
             Arc::clone(&context),
             self.inboxes,
+            self.loaded,
             stop.orders.clone(),
         ));
         let mut events = JoinSet::new();
@@ -313,6 +324,7 @@ fn follow<K>(
 async fn reconcile_everything(
     context: Arc<Context>,
     inboxes: Inboxes,
+    loaded: CancellationToken,
     shutdown: CancellationToken,
 ) {
     if !complete(&context.stores).await || !drop_stray_stores(&context).await {
@@ -321,22 +333,66 @@ async fn reconcile_everything(
     context.checkpoints.restored.cancelled().await;
     context.stores_ready.cancel();
     let git_providers = Arc::new(git_provider::GitProviders(Arc::clone(&context)));
-    let git_receivers = Arc::new(git_receiver::GitReceivers(Arc::clone(&context)));
-    let git_branches = Arc::new(git_branch::GitBranches(Arc::clone(&context)));
-    let kube_providers = Arc::new(kube_provider::KubeProviders(Arc::clone(&context)));
+    let stores = &context.stores;
+    let git_receivers = Arc::new(FirstPass::new(
+        git_receiver::GitReceivers(Arc::clone(&context)),
+        places(stores.git_receivers.state()),
+    ));
+    let git_branches = Arc::new(FirstPass::new(
+        git_branch::GitBranches(Arc::clone(&context)),
+        places(stores.git_branches.state()),
+    ));
+    let kube_providers = Arc::new(FirstPass::new(
+        kube_provider::KubeProviders(Arc::clone(&context)),
+        places(stores.kube_providers.state()),
+    ));
     let cluster_rules = Arc::new(watch_rule::ClusterWatchRules(Arc::clone(&context)));
-    let git_targets = Arc::new(git_target::GitTargets(Arc::clone(&context)));
+    let git_targets = Arc::new(FirstPass::new(
+        git_target::GitTargets(Arc::clone(&context)),
+        places(stores.git_targets.state()),
+    ));
     let claims = Arc::new(applier_claim::ApplierClaims(Arc::clone(&context)));
-    let watch_rules = Arc::new(watch_rule::WatchRules(context));
+    let watch_rules = Arc::new(watch_rule::WatchRules(Arc::clone(&context)));
+    let first_pass = async {
+        git_receivers.finished().await;
+        git_branches.finished().await;
+        kube_providers.finished().await;
+        git_targets.finished().await;
+        context.fleet.barrier().await;
+    };
+    let report_loaded = async {
+        let is_complete = tokio::time::timeout(FIRST_PASS_TIMEOUT, first_pass)
+            .await
+            .is_ok();
+        tracing::info!(is_complete, "read the configuration");
+        loaded.cancel();
+    };
     tokio::join!(
+        shutdown.run_until_cancelled(report_loaded),
         kind::run(git_providers, inboxes.git_provider, shutdown.clone()),
-        kind::run(git_receivers, inboxes.git_receiver, shutdown.clone()),
-        kind::run(git_branches, inboxes.git_branch, shutdown.clone()),
-        kind::run(kube_providers, inboxes.kube_provider, shutdown.clone()),
+        kind::run(
+            Arc::clone(&git_receivers),
+            inboxes.git_receiver,
+            shutdown.clone()
+        ),
+        kind::run(
+            Arc::clone(&git_branches),
+            inboxes.git_branch,
+            shutdown.clone()
+        ),
+        kind::run(
+            Arc::clone(&kube_providers),
+            inboxes.kube_provider,
+            shutdown.clone()
+        ),
         kind::run(cluster_rules, inboxes.cluster_watch_rule, shutdown.clone()),
-        kind::run(git_targets, inboxes.git_target, shutdown.clone()),
+        kind::run(
+            Arc::clone(&git_targets),
+            inboxes.git_target,
+            shutdown.clone()
+        ),
         kind::run(claims, inboxes.applier_claim, shutdown.clone()),
-        kind::run(watch_rules, inboxes.watch_rule, shutdown),
+        kind::run(watch_rules, inboxes.watch_rule, shutdown.clone()),
     );
 }
 

@@ -41,6 +41,8 @@ pub struct Settings {
     pub lease_prefix: ObjectName,
     /// The name of this process, as Events report it.
     pub instance: String,
+    /// The fence for writes to the clusters of kubeconfigs.
+    pub write_fence: crate::WriteFence,
 }
 
 /// What a kubeconfig may do that is refused by default.

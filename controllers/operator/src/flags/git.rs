@@ -21,6 +21,10 @@ pub struct GitFlags {
     )]
     pub data_dir: PathBuf,
 
+    /// The next process gets the same data directory. During a Git outage, a stopping process then leaves its changes in the journal after one attempt.
+    #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
+    pub data_dir_persistent: bool,
+
     /// Where accepted changes are kept until they are pushed; with redis, a new leader publishes those of the old one.
     #[arg(long, value_name = "STORE", default_value = "file")]
     pub journal: JournalStore,

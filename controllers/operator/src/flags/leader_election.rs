@@ -21,7 +21,7 @@ pub struct LeaderElectionFlags {
     #[arg(long, value_name = "NAME", default_value = "gitops-reverser", value_parser = lease_name)]
     pub leader_elect_resource_name: ObjectName,
 
-    /// Time without a renewal after which another process takes over. The holder stops pushing after two thirds of it.
+    /// Time without a renewal after which another process takes over. The holder stops writing after two thirds of it.
     #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = lease_duration)]
     pub leader_elect_lease_duration: Duration,
 }

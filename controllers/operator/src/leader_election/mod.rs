@@ -1,10 +1,11 @@
 //! Leader election with a Kubernetes Lease.
 //!
 //! Only the holder runs the reconcilers. It renews the Lease through its drain and releases it afterwards. While it
-//! cannot renew, it keeps accepting changes and pushes nothing; it exits only when another process has taken over.
+//! cannot renew, it keeps accepting changes and writes nothing; it exits only when another process has taken over.
 //! The Lease also tells the other replicas where to forward requests.
 
 mod candidate;
+mod changes;
 mod identity;
 mod journals;
 mod record;
@@ -15,6 +16,8 @@ use std::time::{Duration, Instant, SystemTime};
 use aggregation::Leader;
 use anyhow::{anyhow, bail};
 use branch::cycle::Fence;
+use futures::StreamExt as _;
+use futures::stream::BoxStream;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
@@ -34,10 +37,10 @@ use record::LeaderRecord;
 /// How long releasing the Lease may delay the exit.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How often a process that has released the Lease looks for its successor.
+/// How often a process that has released the Lease polls for its successor.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The time for which a renewal allows pushes.
+/// The time for which a renewal allows writes.
 #[derive(Debug, Clone, Copy)]
 struct Term {
     monotonic: Instant,
@@ -64,7 +67,12 @@ impl Leadership {
         }
     }
 
-    /// Returns the fence for branch writers.
+    /// Returns whether this process has acquired the Lease and not given it up.
+    pub(crate) fn is_acquired(&self) -> bool {
+        self.term.borrow().is_some()
+    }
+
+    /// Returns the fence for pushes and for writes to clusters.
     pub(crate) fn fence(&self) -> Arc<dyn Fence> {
         Arc::new(self.clone())
     }
@@ -120,6 +128,7 @@ impl Election {
             journals,
             _identity: identity,
             renewed: None,
+            changes: None,
             reported_holder: None,
             term: watch::Sender::new(None),
             leader_api: watch::Sender::new(Leader::Unknown),
@@ -168,6 +177,8 @@ struct Elector {
     _identity: Identity,
     /// The Lease as the last renewal returned it, which saves reading it again.
     renewed: Option<Lease>,
+    /// The watch on the Lease, while another process holds it.
+    changes: Option<BoxStream<'static, ()>>,
     reported_holder: Option<String>,
     term: watch::Sender<Option<Term>>,
     leader_api: watch::Sender<Leader>,
@@ -197,11 +208,18 @@ impl Elector {
         released.cancel();
         // Requests keep arriving until the Service has dropped this replica.
         loop {
-            tokio::time::sleep(FOLLOW_INTERVAL).await;
+            self.wait_for_change(FOLLOW_INTERVAL).await;
             if let Ok(lease) = self.api.get_opt(&self.name).await {
                 self.follow(lease.as_ref());
             }
         }
+    }
+
+    /// Waits until the Lease changes, at most for `interval`.
+    async fn wait_for_change(&mut self, interval: Duration) {
+        let watch = || changes::watch(self.api.clone(), &self.name);
+        let changes = self.changes.get_or_insert_with(watch);
+        let _unchanged = tokio::time::timeout(interval, changes.next()).await;
     }
 
     /// Publishes where the holder of the Lease is.
@@ -225,7 +243,7 @@ impl Elector {
             let error = match tokio::time::timeout(duration * 2 / 3, self.attempt()).await {
                 Ok(Ok(Action::Claim | Action::Wait)) => None,
                 Ok(Ok(Action::Resign)) => bail!(
-                    "another process has taken over Lease {}; this process has stopped pushing",
+                    "another process has taken over Lease {}; this process has stopped writing",
                     self.name
                 ),
                 Ok(Err(kube::Error::Api(status)))
@@ -234,7 +252,7 @@ impl Elector {
                         && failing_since.is_some_and(|since| since.elapsed() > duration) =>
                 {
                     bail!(
-                        "cannot acquire Lease {}: {}; allow get, create and update on leases.coordination.k8s.io \
+                        "cannot acquire Lease {}: {}; allow get, watch, create and update on leases.coordination.k8s.io \
                          in the operator's namespace",
                         self.name,
                         status.message
@@ -251,7 +269,7 @@ impl Elector {
                     tracing::warn!(
                         lease = self.name,
                         error,
-                        "cannot update the Lease; pushes pause while it is not renewed"
+                        "cannot update the Lease; writes pause while it is not renewed"
                     );
                 }
                 (None, Some(_)) => {
@@ -260,7 +278,13 @@ impl Elector {
                 }
                 (Some(_), Some(_)) | (None, None) => {}
             }
-            tokio::time::sleep(duration * 2 / 15).await;
+            let interval = duration * 2 / 15;
+            if self.candidate.has_led {
+                self.changes = None;
+                tokio::time::sleep(interval).await;
+            } else {
+                self.wait_for_change(interval).await;
+            }
         }
     }
 
@@ -331,7 +355,7 @@ impl Elector {
         Ok(())
     }
 
-    async fn release(&self) -> kube::Result<()> {
+    async fn release(&mut self) -> kube::Result<()> {
         loop {
             let lease = self.api.get_opt(&self.name).await?;
             let is_ours = |lease: &Lease| holder(lease) == Some(self.candidate.identity.as_str());

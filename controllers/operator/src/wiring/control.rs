@@ -9,8 +9,8 @@ use board::DirectoryWriter;
 use branch::SystemClock;
 use branch::journal::SharedJournals;
 use branch::record::Recorder;
-use fleet::Fleet;
-use reconcilers::{KubeConfigPolicy, Reconcilers, Stop};
+use fleet::{Fleet, FleetHandle};
+use reconcilers::{KubeConfigPolicy, Reconcilers, Stop, WriteFence};
 use repository::{Limits, ProxyPolicy};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -34,6 +34,11 @@ const JOURNAL_RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The running fleet supervisor and reconcilers.
 pub(super) struct Control {
+    /// Cancelled once this process leads and has read the configuration.
+    pub(super) loaded: CancellationToken,
+    handle: FleetHandle,
+    /// Whether the next leader gets the journals.
+    is_journal_durable: bool,
     reconcilers: JoinSet<()>,
     receiver: JoinSet<()>,
     fleet: JoinSet<()>,
@@ -44,15 +49,19 @@ pub(super) struct Control {
 
 impl Control {
     /// Starts the supervisor of the actors, then the reconcilers, which wait until this process leads.
-    pub(super) fn start(
+    pub(super) async fn start(
         settings: &Settings,
-        client: kube::Client,
         directory: DirectoryWriter,
         leadership: Option<Leadership>,
         receiver: Option<Bound>,
         mirrors: &fleet::Mirrors,
         metrics: &mut Metrics,
     ) -> anyhow::Result<Self> {
+        let fence = leadership.as_ref().map(Leadership::fence);
+        let fence = fence.map(WriteFence::new).unwrap_or_default();
+        // Everything that only the leader may write goes through this client, or one with the same fence.
+        let kubeconfig = settings.source.kubeconfig.as_deref();
+        let client = reconcilers::fenced_own_client(kubeconfig, fence.clone()).await?;
         let clock: Arc<dyn branch::Clock> = Arc::new(SystemClock::start());
         let (occurrences, announced) = mpsc::channel(OCCURRENCES);
         let data_dir = settings.git.data_folder.clone();
@@ -82,7 +91,19 @@ impl Control {
             }
         }
         fleet.publish_mirrors_to(mirrors.clone());
+        let reconcilers = Reconcilers::new(
+            client,
+            handle.clone(),
+            reconciler_settings(settings, fence),
+            clock,
+            announced,
+            &mut metrics.registrar,
+        )?;
         let mut control = Self {
+            loaded: reconcilers.loaded(),
+            handle,
+            is_journal_durable: settings.journal_redis.is_some()
+                || settings.git.is_data_folder_persistent,
             reconcilers: JoinSet::new(),
             receiver: JoinSet::new(),
             fleet: JoinSet::new(),
@@ -92,19 +113,12 @@ impl Control {
         };
         let stop = control.stop_fleet.clone();
         control.fleet.spawn(fleet.run(stop));
-        let reconcilers = Reconcilers::new(
-            client,
-            handle,
-            reconciler_settings(settings),
-            clock,
-            announced,
-            &mut metrics.registrar,
-        )?;
         if let Some(bound) = receiver {
             control.receiver.spawn(push_receiver::serve(
                 bound,
                 reconcilers.receiver_backend(),
                 leadership.clone(),
+                control.loaded.clone(),
                 metrics.receiver.clone(),
                 control.stop_receiver.clone(),
             ));
@@ -140,7 +154,20 @@ impl Control {
         }
     }
 
-    /// Stops the reconcilers, drains the branch writers, then writes the resulting Events.
+    /// Publishes the accepted changes while everything keeps running. Returns once it is safe to [`stop`](Self::stop).
+    pub(super) async fn drain(&self) {
+        self.handle.drain(self.is_journal_durable).await;
+    }
+
+    /// Ends the reconcilers and actors without a last write, for a process that has lost the Lease.
+    pub(super) async fn abort(&mut self) {
+        self.fleet.abort_all();
+        self.reconcilers.shutdown().await;
+        self.fleet.shutdown().await;
+    }
+
+    /// Stops the reconcilers and watches, waits for the final pushes, then writes the resulting Events. The Lease is
+    /// still held.
     pub(super) async fn stop(&mut self) {
         self.stop_reconcilers.orders.cancel();
         self.stop_fleet.cancel();
@@ -170,7 +197,7 @@ fn branch_settings(git: &GitSettings, seed: u64) -> branch::Settings {
     }
 }
 
-fn reconciler_settings(settings: &Settings) -> reconcilers::Settings {
+fn reconciler_settings(settings: &Settings, write_fence: WriteFence) -> reconcilers::Settings {
     reconcilers::Settings {
         steady: Duration::from_secs(300),
         converging: Duration::from_secs(10),
@@ -194,6 +221,7 @@ fn reconciler_settings(settings: &Settings) -> reconcilers::Settings {
         namespace: settings.identity.namespace.clone(),
         lease_prefix: settings.lease_prefix.clone(),
         instance: settings.identity.pod_name.clone(),
+        write_fence,
     }
 }
 

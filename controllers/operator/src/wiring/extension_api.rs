@@ -58,6 +58,15 @@ pub(super) struct Listener {
     pub(super) certificate_expiry: Family<IntGauge, 1>,
 }
 
+/// The state behind the views.
+pub(super) struct Backend {
+    pub(super) directory: DirectoryReader,
+    pub(super) mirrors: fleet::Mirrors,
+    pub(super) leadership: Option<Leadership>,
+    /// Cancelled once the directory and the mirrors are complete.
+    pub(super) loaded: CancellationToken,
+}
+
 /// The APIService registration and the task that maintains it.
 struct Registered {
     keeper: Arc<RegistrationKeeper>,
@@ -71,9 +80,7 @@ impl ExtensionApi {
         settings: &ApiSettings,
         listener: Option<Listener>,
         client: kube::Client,
-        directory: DirectoryReader,
-        mirrors: fleet::Mirrors,
-        leadership: Option<Leadership>,
+        backend: Backend,
         readiness: &Readiness,
     ) -> Self {
         let mut api = Self {
@@ -102,7 +109,7 @@ impl ExtensionApi {
         let (issued, served) = (issuer.reader(), Arc::clone(&certificate));
         api.spawn_until_stop(|stop| install_certificates(issued, served, certificate_expiry, stop));
         let replicas = advertised.map(|own| replicas(own, Arc::clone(&certificate)));
-        let server = api.server(client.clone(), directory, mirrors, leadership, certificate);
+        let server = api.server(client.clone(), backend, certificate);
         let (listener, stop) = (bound.into_listener(), api.stop.clone());
         let serving = Arc::clone(&server);
         api.tasks
@@ -118,13 +125,11 @@ impl ExtensionApi {
     fn server(
         &mut self,
         client: kube::Client,
-        directory: DirectoryReader,
-        mirrors: fleet::Mirrors,
-        leadership: Option<Leadership>,
+        backend: Backend,
         certificate: Arc<ServingCertificate>,
     ) -> Arc<ApiServer> {
-        let planner = Arc::new(preview::Previewer::new(mirrors));
-        let (projector, views) = Projector::new(directory, planner, Timestamp::now);
+        let planner = Arc::new(preview::Previewer::new(backend.mirrors));
+        let (projector, views) = Projector::new(backend.directory, planner, Timestamp::now);
         self.spawn_until_stop(|stop| projector.run(stop));
         let trust = TrustPublisher::new();
         let access = KubeAccess::new(client.clone());
@@ -142,7 +147,8 @@ impl ExtensionApi {
             limits: Limits::STANDARD,
         });
         self.spawn_until_stop(|stop| async move { watch_config_map(client, &trust, stop).await });
-        Arc::new(match leadership {
+        let server = server.once_loaded(backend.loaded);
+        Arc::new(match backend.leadership {
             Some(leadership) => server.with_leader(leadership.api),
             None => server,
         })

@@ -1,17 +1,17 @@
 //! Starts the components in order and stops them in reverse.
 //!
 //! Metrics start first, then the fleet supervisor, the reconcilers and the served APIs. Probes and metrics stay up
-//! until exit, so that a long drain can be observed. [`control`] runs the actors and reconcilers, and [`extension_api`]
-//! the aggregated API.
+//! until exit. [`control`] runs the actors and reconcilers, [`extension_api`] the aggregated API, and [`shutdown`] stops
+//! them.
 
 pub(crate) mod api_availability;
 mod attribution;
 mod control;
 mod extension_api;
 mod push_receiver;
+mod shutdown;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use aggregation::ServingCertificate;
 use anyhow::Context;
@@ -19,7 +19,6 @@ use board::DirectoryWriter;
 use board::metrics::Family;
 use prometheus::{IntGauge, Registry};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::attribution::Attribution;
@@ -30,12 +29,8 @@ use crate::servers::security::{CertificateFiles, Security, install_self_signed};
 use crate::servers::{self, Bound, Readiness, health, scrape};
 use crate::settings::{MetricsSecurity, Settings};
 use control::Control;
-use extension_api::{ExtensionApi, Listener};
-
-/// How long a replica keeps serving after it has failed its readiness, so that the Service can drop it first.
-const ENDPOINT_REMOVAL: Duration = Duration::from_secs(5);
-/// How long a process that has lost the Lease gets to stop. It may not push, so a drain would gain nothing.
-const STOP_WITHOUT_LEASE: Duration = Duration::from_secs(5);
+use extension_api::{Backend, ExtensionApi, Listener};
+use shutdown::Running;
 
 /// Runs the operator until `shutdown` is cancelled or a part that everything needs has failed.
 ///
@@ -49,7 +44,7 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
     let directory = DirectoryWriter::new();
     let directory_reader = directory.reader();
     let mut metrics = Metrics::register(&readiness, &directory_reader)?;
-    let mut attribution = Attribution::start(&mut settings, &metrics).await?;
+    let attribution = Attribution::start(&mut settings, &metrics).await?;
     let client = reconcilers::own_client(settings.source.kubeconfig.as_deref())
         .await
         .context(
@@ -61,19 +56,18 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         api: advertise(&settings, api_bound.as_ref()),
         receiver: advertise(&settings, receiver_bound.as_ref()),
     };
-    let mut election =
-        Election::start(&settings, client.clone(), addresses, metrics.leader.clone());
+    let election = Election::start(&settings, client.clone(), addresses, metrics.leader.clone());
     let leadership = election.leadership.clone();
     let mirrors = fleet::Mirrors::default();
-    let mut control = Control::start(
+    let control = Control::start(
         &settings,
-        client.clone(),
         directory,
         leadership,
         receiver_bound,
         &mirrors,
         &mut metrics,
-    )?;
+    )
+    .await?;
     let (registry, _) = metrics.registrar.finish();
     let last = CancellationToken::new();
     let expiry = metrics.certificate_expiry;
@@ -84,54 +78,29 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         advertised: addresses.api,
         certificate_expiry: expiry,
     });
-    let mut api = ExtensionApi::start(
-        &settings.api,
-        listener,
-        client.clone(),
-        directory_reader,
+    let backend = Backend {
+        directory: directory_reader,
         mirrors,
-        election.leadership.clone(),
-        &readiness,
-    )
-    .await;
+        leadership: election.leadership.clone(),
+        loaded: control.loaded.clone(),
+    };
+    let mut api =
+        ExtensionApi::start(&settings.api, listener, client.clone(), backend, &readiness).await;
     api.publish_availability(client, settings.identity.clone(), metrics.availability);
 
-    let mut has_lost_lease = false;
-    let failed = tokio::select! {
-        () = shutdown.cancelled() => None,
-        error = control.failed() => Some(error),
-        error = api.failed() => Some(error),
-        error = attribution.failed() => Some(error),
-        error = election.failed() => {
-            has_lost_lease = true;
-            Some(error)
-        }
+    let running = Running {
+        control,
+        api,
+        attribution,
+        election,
+        readiness,
     };
-    if failed.is_none() {
-        attribution.drain().await;
-    }
-    readiness.shut_down();
-    let endpoint_removed_at = Instant::now() + ENDPOINT_REMOVAL;
-    let stays_registered = api.deregister().await;
-    if has_lost_lease {
-        tokio::time::timeout(STOP_WITHOUT_LEASE, control.stop())
-            .await
-            .ok();
-    } else {
-        control.stop().await;
-    }
-    election.release().await;
-    if stays_registered && failed.is_none() {
-        tokio::time::sleep_until(endpoint_removed_at).await;
-    }
-    control.stop_receiver().await;
-    api.stop().await;
-    attribution.stop().await;
+    let ended = running.until(shutdown).await;
     last.cancel();
     while let Some(ended) = servers.join_next().await {
         ended?;
     }
-    failed.map_or(Ok(()), Err)
+    ended
 }
 
 /// Returns the address at which other replicas reach a listener.

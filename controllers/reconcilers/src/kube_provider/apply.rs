@@ -18,7 +18,7 @@ use crate::{applier_claim, kube_access};
 
 /// Creates the client for a new connection, so that an unusable kubeconfig is detected before the status is decided. No
 /// connection is opened.
-pub(super) async fn prepare_client(observed: &mut Observed, memory: &Memory) {
+pub(super) async fn prepare_client(context: &Context, observed: &mut Observed, memory: &Memory) {
     let known = observed.connection.stamp() == memory.stamp.as_deref();
     let Connection::KubeConfig { config, client, .. } = &mut observed.connection else {
         return;
@@ -26,7 +26,14 @@ pub(super) async fn prepare_client(observed: &mut Observed, memory: &Memory) {
     if known {
         return;
     }
-    match kube_access::client(config.as_ref().clone(), RateLimit::of(&observed.object)).await {
+    let fence = context.settings.write_fence.clone();
+    match kube_access::client(
+        config.as_ref().clone(),
+        RateLimit::of(&observed.object),
+        fence,
+    )
+    .await
+    {
         Ok(made) => *client = Some(made),
         Err(problem) => {
             observed.connection = Connection::Unusable(KubeConfigError::Invalid(problem));

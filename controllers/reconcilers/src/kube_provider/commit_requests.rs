@@ -137,8 +137,12 @@ async fn serve(
     let running = running.filter(|running| running.stamp == *stamp);
     let client = match &running {
         Some(running) => running.client.clone(),
-        None => match kube_access::client(config.as_ref().clone(), RateLimit::of(&observed.object))
-            .await
+        None => match kube_access::client(
+            config.as_ref().clone(),
+            RateLimit::of(&observed.object),
+            context.settings.write_fence.clone(),
+        )
+        .await
         {
             Ok(client) => client,
             Err(_) => return stopped(Reason::Unreachable, unusable),

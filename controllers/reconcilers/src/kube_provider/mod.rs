@@ -51,7 +51,7 @@ impl Kind for KubeProviders {
             return Ok(Next::Forget);
         };
         let mut observed = observe::observe(&self.0, place, object).await?;
-        apply::prepare_client(&mut observed, memory).await;
+        apply::prepare_client(&self.0, &mut observed, memory).await;
         let mut decision = decide::decide(&observed, &self.0.settings);
         commit_requests::reconcile(&self.0, &observed, &mut decision).await;
         apply::apply(&self.0, &observed, decision, memory).await

@@ -1,5 +1,7 @@
-//! Watches against a real API server, behind a forwarder that counts and cuts connections.
+//! The transport against a real API server, behind a forwarder that counts and cuts connections.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -7,7 +9,7 @@ use futures::StreamExt;
 use futures::future::try_join_all;
 use futures::stream::BoxStream;
 use k8s_openapi::api::core::v1::ConfigMap;
-use kube::api::{PostParams, WatchEvent, WatchParams};
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams, WatchEvent, WatchParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Config, ResourceExt};
 use serde_json::json;
@@ -15,6 +17,10 @@ use testkit::watch_proxy::WatchProxy;
 use testkit::{ControlPlane, Forwarder};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::WriteFence;
 
 type Watch = BoxStream<'static, kube::Result<WatchEvent<ConfigMap>>>;
 
@@ -34,7 +40,8 @@ async fn config(kubeconfig: &testkit::Kubeconfig) -> Result<Config> {
 }
 
 fn config_maps(config: &Config) -> Result<Api<ConfigMap>> {
-    Ok(Api::namespaced(super::builder(config)?.build(), "default"))
+    let client = super::builder(config, WriteFence::default())?.build();
+    Ok(Api::namespaced(client, "default"))
 }
 
 async fn watch(api: &Api<ConfigMap>) -> Result<Watch> {
@@ -139,5 +146,99 @@ fn a_connection_that_falls_silent_fails_its_watch() -> Result<()> {
         let event = tokio::time::timeout(PATIENCE * 2, watch.next()).await?;
         assert!(matches!(event, Some(Err(_))), "{event:?}");
         Ok(())
+    })
+}
+
+/// Forwards connections. Those that are open when `silence` is cancelled stay open and carry nothing more.
+async fn relay(listener: TcpListener, server: String, silence: CancellationToken) -> Result<()> {
+    let mut connections = JoinSet::new();
+    loop {
+        let mut near = listener.accept().await?.0;
+        let mut far = TcpStream::connect(&server).await?;
+        let silence = if silence.is_cancelled() {
+            CancellationToken::new()
+        } else {
+            silence.clone()
+        };
+        connections.spawn(async move {
+            let copy = tokio::io::copy_bidirectional(&mut near, &mut far);
+            if silence.run_until_cancelled(copy).await.is_none() {
+                std::future::pending::<()>().await;
+            }
+        });
+    }
+}
+
+#[test]
+fn silent_connections_cost_one_request() -> Result<()> {
+    let control_plane = ControlPlane::start()?;
+    runtime()?.block_on(async {
+        let mut config = config(control_plane.admin()).await?;
+        let server = config.cluster_url.authority().context("no address")?;
+        let (server, listener) = (server.to_string(), TcpListener::bind("127.0.0.1:0").await?);
+        config.cluster_url = format!("https://{}", listener.local_addr()?).parse()?;
+        let (silence, mut tasks) = (CancellationToken::new(), JoinSet::new());
+        tasks.spawn(relay(listener, server, silence.clone()));
+        let api = config_maps(&config)?;
+        let open_several = || try_join_all((0..4).map(|_| api.get_opt("none")));
+        open_several().await?;
+
+        // A caller with a shorter timeout gives up while the other connections are still pooled.
+        silence.cancel();
+        let abandoned = tokio::time::timeout(Duration::from_secs(3), api.get_opt("none")).await;
+        assert!(abandoned.is_err());
+        open_several().await.map(drop).map_err(Into::into)
+    })
+}
+
+#[test]
+fn a_request_without_a_response_times_out() -> Result<()> {
+    runtime()?.block_on(async {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let mut config = Config::new(format!("http://{}", listener.local_addr()?).parse()?);
+        config.connect_timeout = None;
+        tokio::time::pause();
+        let error = config_maps(&config)?.get("any").await.unwrap_err();
+        assert!(error.to_string().contains("timed out after"), "{error}");
+        Ok(())
+    })
+}
+
+#[test]
+fn a_closed_fence_stops_every_write_and_no_read() -> Result<()> {
+    struct Lease(AtomicBool);
+    impl branch::cycle::Fence for Lease {
+        fn allows_push(&self) -> bool {
+            self.0.load(Ordering::SeqCst)
+        }
+    }
+    let control_plane = ControlPlane::start()?;
+    runtime()?.block_on(async {
+        let lease = Arc::new(Lease(AtomicBool::new(true)));
+        let config = config(control_plane.admin()).await?;
+        let client = super::builder(&config, WriteFence::new(lease.clone()))?.build();
+        let api: Api<ConfigMap> = Api::namespaced(client, "default");
+        create(&api, "first", 1).await?;
+        let before = api.get("first").await?;
+
+        lease.0.store(false, Ordering::SeqCst);
+        let patch = Patch::Merge(json!({"data": {"text": "late"}}));
+        let (patching, deleting) = (PatchParams::default(), DeleteParams::default());
+        let (created, patched, deleted) = tokio::join!(
+            create(&api, "second", 1),
+            api.patch("first", &patching, &patch),
+            api.delete("first", &deleting),
+        );
+        assert!(created.is_err() && deleted.is_err());
+        assert!(patched.unwrap_err().to_string().contains("Lease"));
+        assert_eq!(api.get("first").await?, before);
+        assert_eq!(api.get_opt("second").await?, None);
+
+        // A write waits for a renewal.
+        let renew = async {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            lease.0.store(true, Ordering::SeqCst);
+        };
+        tokio::join!(create(&api, "second", 1), renew).0
     })
 }

@@ -1,10 +1,11 @@
-//! Two overlapping processes of one installation: the older state never lands on top of the newer one.
+//! The end of a leader: it loses no change, and its older state never lands on top of a successor's.
 
-use e2e::stage::{OPERATOR_NAMESPACE, Setting, Stage, TEAM};
+use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage, TEAM};
 use serde_json::json;
 use testkit::{Forwarder, Kubeconfig, Process, Workbench, wait};
 
 const FILE: &str = "team-a/configmaps/app.yaml";
+const GONE: &str = "team-a/configmaps/gone.yaml";
 
 fn apply(stage: &Stage, value: &str) {
     let object = json!({
@@ -128,4 +129,100 @@ fn a_holder_that_is_cut_off_pushes_nothing_and_exits_once_it_is_replaced() {
     assert_eq!(stage.repository.commits("main").unwrap(), commits);
     wait_value(&stage, "v2");
     assert!(successor.terminate(wait::GENEROUS).unwrap().success());
+}
+
+#[test]
+fn a_holder_that_cannot_renew_writes_no_status_until_it_can() {
+    let stage = Stage::start(Setting {
+        values: json!({"leaderElection": {"leaseDuration": "6s"}}),
+        ..Setting::default()
+    })
+    .unwrap();
+    stage.wait_ready("demo").unwrap();
+    let run = |words: &str| stage.admin.run(&Vec::from_iter(words.split(' '))).unwrap();
+    let role = format!("role/gitops-reverser-leader-election -n {OPERATOR_NAMESPACE}");
+    let rules = run(&format!("get {role} -o jsonpath={{.rules}}"));
+    run(&format!(r#"patch {role} -p {{"rules":[]}}"#));
+    let mut edits = 0..;
+    wait::until("the end of the term", wait::GENEROUS, || {
+        apply(&stage, &format!("v{}", edits.next()?));
+        std::thread::sleep(std::time::Duration::from_secs(2));
+        let log = stage.operator().unwrap().log();
+        log.contains("pushes are paused").then_some(())
+    })
+    .unwrap();
+
+    let target = format!("gittarget/demo -n {TEAM}");
+    let status = || run(&format!("get {target} -o jsonpath={{.status}}"));
+    let before = status();
+    run(&format!(
+        r#"patch {target} --type=merge -p {{"spec":{{"suspend":true}}}}"#
+    ));
+    wait_log(stage.operator().unwrap(), "writes are paused");
+    assert_eq!(status(), before);
+
+    run(&format!(r#"patch {role} -p {{"rules":{rules}}}"#));
+    run(&format!(
+        "wait {target} --for=jsonpath={{.status.observedGeneration}}=2 --timeout=120s"
+    ));
+}
+
+#[test]
+fn in_a_git_outage_a_stopping_holder_keeps_working_unless_its_journal_outlives_it() {
+    let setting = Setting::default();
+    let control_plane = setting.control_plane.clone().start().unwrap();
+    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
+    let wire = Forwarder::to(&stage.git.address().to_string()).unwrap();
+    let address = wire.url().replace("https:", "http:");
+    let url = format!("{address}/{REPOSITORY}.git");
+    stage.apply_mirror_of(&setting, &url).unwrap();
+    let admin = stage.admin.clone();
+    let run = |words: &str| admin.run(&Vec::from_iter(words.split(' ')));
+    run(&format!("create configmap gone -n {TEAM}")).unwrap();
+    let wait_pending = |count: usize| {
+        let get = format!("get branchstatus main -n {TEAM} -o jsonpath={{.status.pendingObjects}}");
+        let shown = || run(&get).ok().filter(|shown| *shown == count.to_string());
+        wait::until(format!("{count} pending objects"), wait::GENEROUS, shown).unwrap();
+    };
+
+    // `stop_operator` fails long before the end of the shutdown budget.
+    let persistent = ["--data-dir-persistent".to_owned()];
+    stage.start_operator_with(&persistent).unwrap();
+    stage.wait_ready("demo").unwrap();
+    wire.cut();
+    apply(&stage, "v1");
+    wait_pending(1);
+    stage.stop_operator().unwrap();
+    wire.repair();
+    stage.start_operator().unwrap();
+    wait_value(&stage, "v1");
+    stage.wait_ready("demo").unwrap();
+    wait_pending(0);
+
+    stage.wait_file(GONE, |_| true).unwrap();
+    wire.cut();
+    apply(&stage, "v2");
+    wait_pending(1);
+    let log = stage.operator().unwrap().log_path().to_owned();
+    let signals = || {
+        std::fs::read_to_string(&log)
+            .unwrap()
+            .matches("SIGTERM")
+            .count()
+    };
+    let before = signals();
+    std::thread::scope(|scope| {
+        let stopping = scope.spawn(|| stage.stop_operator());
+        wait::until("the drain", wait::GENEROUS, || {
+            (signals() > before).then_some(())
+        })
+        .unwrap();
+        run(&format!("delete configmap gone -n {TEAM}")).unwrap();
+        wait_pending(2);
+        wire.repair();
+        stopping.join().unwrap().unwrap();
+    });
+    let show = |path: &str| stage.repository.file("main", &format!("{FOLDER}/{path}"));
+    assert!(show(FILE).unwrap().contains("is: v2"));
+    assert!(show(GONE).is_err());
 }

@@ -5,7 +5,10 @@ mod deployment;
 mod service;
 mod suite_replicas;
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use anyhow::ensure;
+use e2e::api::Api;
 use e2e::stage::{REPOSITORY, TEAM};
 use serde_json::json;
 use testkit::{ControlPlane, Workbench, wait};
@@ -82,6 +85,24 @@ fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_ki
     assert_eq!(history, numbers.map(|number| (number, USERS[number % 2])));
     wait_views();
 
+    // A rolling update fails no request for views, and shows no incomplete list.
+    deployment.restart(&mut first);
+    let (api, is_over) = (Api::start(&stage.admin).unwrap(), AtomicBool::new(false));
+    let path = format!("/apis/views.configbutler.ai/v1alpha1/namespaces/{TEAM}/branchstatuses");
+    std::thread::scope(|scope| {
+        let _over = wait::SetOnDrop(&is_over);
+        scope.spawn(|| {
+            while !is_over.load(Ordering::SeqCst) {
+                let list = api.request("GET", &path, "*/*", "").unwrap();
+                assert!(list.contains(r#""name":"main""#), "{list}");
+                std::thread::sleep(std::time::Duration::from_millis(20));
+            }
+        });
+        deployment.begin_deletion(&second);
+        assert_eq!(second.wait_exit(), Some(0));
+        deployment.wait_working(&first);
+    });
+
     // The journal goes with its GitBranch.
     let journals = || deployment.redis.run(&["KEYS", "*:journal:*"]).unwrap();
     assert!(journals().contains(":journal:v1:"));
@@ -93,12 +114,9 @@ fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_ki
     .unwrap();
 
     // The APIService goes with the last replica, and no sooner.
-    deployment.restart(&mut first);
+    assert_eq!(deployment.api_service_uid().unwrap(), registration);
     deployment.begin_deletion(&first);
     assert_eq!(first.wait_exit(), Some(0));
-    assert_eq!(deployment.api_service_uid().unwrap(), registration);
-    deployment.begin_deletion(&second);
-    assert_eq!(second.wait_exit(), Some(0));
     let gone = deployment.api_service_uid().unwrap_err().to_string();
     assert!(gone.contains("NotFound"), "{gone}");
 }
