@@ -512,8 +512,9 @@ spec:
             httpGet:
               path: /readyz
               port: health
-            initialDelaySeconds: 5
-            periodSeconds: 10
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 10
           volumeMounts:
             - name: data
               mountPath: /var/lib/gitops-reverser

@@ -101,8 +101,10 @@ spec:
             httpGet:
               path: /readyz
               port: health
-            initialDelaySeconds: 5
-            periodSeconds: 10
+            {{- /* A Pod joins its Services within a second, and a busy moment does not take it out again. */}}
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 10
           {{- end }}
           volumeMounts:
             - name: data

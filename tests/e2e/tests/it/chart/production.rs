@@ -40,6 +40,16 @@ fn replicas_are_replaced_one_by_one_and_surge_only_where_a_further_pod_can_start
 }
 
 #[test]
+fn a_pod_joins_its_services_at_once_and_stays_through_a_few_failed_probes() {
+    let deployment = deployment(&json!({}));
+    let container = &deployment["template"]["spec"]["containers"][0];
+    let probe = &container["readinessProbe"];
+    assert!(container["startupProbe"].is_null() && probe["initialDelaySeconds"].is_null());
+    assert_eq!(probe["periodSeconds"], 1);
+    assert_eq!(probe["failureThreshold"], 10);
+}
+
+#[test]
 fn openshift_assigns_the_ids_that_the_values_do_not_choose() {
     let values = json!({"openShift": true, "podSecurityContext": {"fsGroup": 1000}});
     let deployment = deployment(&values);
