@@ -24,7 +24,8 @@ leaderElection:
   leaseDuration: 15s
 
 deploymentStrategy:
-  # -- Recreate or RollingUpdate. Empty is Recreate for one replica and RollingUpdate for more.
+  # -- Recreate or RollingUpdate. Empty is RollingUpdate, but Recreate for one replica that cannot run beside its
+  # successor: with hostNetwork, with a volume that has one writer, or without leader election.
   type: ""
   # -- maxSurge and maxUnavailable. Empty starts a new Pod before it stops an old one, where ports and volume allow that.
   rollingUpdate: {}

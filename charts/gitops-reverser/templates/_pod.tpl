@@ -52,18 +52,31 @@ securityContext:
 {{- end }}
 {{- end }}
 
+{{/* Not empty when a further Pod could get neither the node's ports nor a data volume that has one writer. */}}
+{{- define "gitops-reverser.isExclusive" -}}
+{{- if or .Values.hostNetwork (and .Values.persistence.enabled (not (has "ReadWriteMany" .Values.persistence.accessModes))) }}yes{{ end }}
+{{- end }}
+
+{{/* The type of strategy when the values name none. The access mode of a claim in .Values.volumes is unknown here. */}}
+{{- define "gitops-reverser.defaultStrategy" -}}
+{{- $alone := or (include "gitops-reverser.isExclusive" .) (not .Values.leaderElection.enabled) }}
+{{- range .Values.volumes }}
+{{- $alone = or $alone .persistentVolumeClaim }}
+{{- end }}
+{{- if and $alone (le (int .Values.replicaCount) 1) }}Recreate{{ else }}RollingUpdate{{ end }}
+{{- end }}
+
 {{/* The strategy of the Deployment. */}}
 {{- define "gitops-reverser.strategy" -}}
 {{- $given := .Values.deploymentStrategy }}
-{{- $type := default (ternary "RollingUpdate" "Recreate" (gt (int .Values.replicaCount) 1)) $given.type }}
+{{- $type := default (include "gitops-reverser.defaultStrategy" .) $given.type }}
 {{- if and (eq $type "Recreate") $given.rollingUpdate }}
 {{- fail "deploymentStrategy.rollingUpdate needs deploymentStrategy.type=RollingUpdate" }}
 {{- end }}
 {{- if or (eq $type "Recreate") (include "gitops-reverser.replacesUnelected" .) -}}
 type: Recreate
 {{- else }}
-{{- /* A further Pod could get neither the node's ports nor a volume that has one writer. */}}
-{{- $exclusive := or .Values.hostNetwork (and .Values.persistence.enabled (not (has "ReadWriteMany" .Values.persistence.accessModes))) }}
+{{- $exclusive := not (empty (include "gitops-reverser.isExclusive" .)) }}
 {{- $pace := ternary (dict "maxSurge" 0 "maxUnavailable" 1) (dict "maxSurge" 1 "maxUnavailable" 0) $exclusive -}}
 type: RollingUpdate
 rollingUpdate:

@@ -39,9 +39,9 @@ fn installations() -> [Value; 3] {
 
 /// Returns a value that differs from the present one and fits its schema.
 fn another(path: &str, present: &Value, schema: &Value) -> Value {
-    // Recreate is what the empty default means for one replica.
+    // Without a volume, the empty default means RollingUpdate.
     if path == "deploymentStrategy.type" {
-        return json!("RollingUpdate");
+        return json!("Recreate");
     }
     let choices = schema["enum"].as_array().into_iter().flatten();
     if let Some(choice) = choices.into_iter().find(|choice| *choice != present) {

@@ -17,11 +17,30 @@ fn deployment(values: &Value) -> Value {
 }
 
 #[test]
+fn one_replica_is_rolled_unless_it_cannot_run_beside_its_successor() {
+    let surge = json!({"maxSurge": 1, "maxUnavailable": 0});
+    for values in [
+        json!({}),
+        json!({"persistence": {"enabled": true, "accessModes": ["ReadWriteMany"]}}),
+        json!({"volumes": [{"name": "ca", "configMap": {"name": "ca"}}]}),
+    ] {
+        let rolling = json!({"type": "RollingUpdate", "rollingUpdate": surge});
+        assert_eq!(deployment(&values)["strategy"], rolling, "{values}");
+    }
+    let api = json!({"bindAddress": ":10270", "port": 10270});
+    for values in [
+        json!({"persistence": {"enabled": true}}),
+        json!({"volumes": [{"name": "steps", "persistentVolumeClaim": {"claimName": "steps"}}]}),
+        json!({"hostNetwork": true, "servers": {"api": api}}),
+        json!({"leaderElection": {"enabled": false}}),
+    ] {
+        let recreate = json!({"type": "Recreate"});
+        assert_eq!(deployment(&values)["strategy"], recreate, "{values}");
+    }
+}
+
+#[test]
 fn replicas_are_replaced_one_by_one_and_surge_only_where_a_further_pod_can_start() {
-    assert_eq!(
-        deployment(&json!({}))["strategy"],
-        json!({"type": "Recreate"})
-    );
     let two = deployment(&json!({"replicaCount": 2}));
     let surge = json!({"maxSurge": 1, "maxUnavailable": 0});
     assert_eq!(two["strategy"]["rollingUpdate"], surge);
