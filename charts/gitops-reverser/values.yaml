@@ -33,6 +33,8 @@ deploymentStrategy:
 crds:
   # -- Update the CRDs in a Job before each upgrade. Needs rbac.create.
   upgrade: true
+  # -- Time after which that Job fails, including the image pull. Keep it below Helm's --timeout (5m).
+  activeDeadlineSeconds: 240
   # -- Labels of that Job's Pod, for example to keep a sidecar out or to match a network policy.
   podLabels: {}
 

@@ -15,6 +15,8 @@ metadata:
     {{- toYaml $hook | nindent 4 }}
 spec:
   backoffLimit: 2
+  {{- /* An upgrade with --reuse-values does not get the defaults of new values. */}}
+  activeDeadlineSeconds: {{ default 240 .Values.crds.activeDeadlineSeconds | int }}
   template:
     metadata:
       # Not the operator's selector labels, so that no Service sends requests here.
