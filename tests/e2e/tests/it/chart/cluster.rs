@@ -197,6 +197,24 @@ fn the_api_server_accepts_every_object_and_creates_none_in_a_dry_run() {
 }
 
 #[test]
+fn the_claim_of_the_journal_outlives_the_release_and_the_next_one_adopts_it() {
+    let cluster = Cluster::start();
+    let values = json!({"persistence": {"enabled": true}});
+    let claim = || {
+        let get = ["get", "pvc", "gitops-reverser", "-n", "gitops-reverser"];
+        let metadata = cluster.admin().json(&get).unwrap()["metadata"].take();
+        assert!(metadata["deletionTimestamp"].is_null(), "{metadata}");
+        metadata["uid"].clone()
+    };
+    cluster.install(&values, &[]);
+    let first = claim();
+    cluster.uninstall();
+    assert_eq!(claim(), first);
+    cluster.install(&values, &[]);
+    assert_eq!(claim(), first);
+}
+
+#[test]
 fn absent_empty_and_written_grants_are_three_different_things() {
     let cluster = Cluster::start();
     let grants = |value: Value| {
