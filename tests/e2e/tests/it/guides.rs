@@ -7,17 +7,11 @@ use e2e::stage::{GIT_PASSWORD, GIT_USER, REPOSITORY, Setting, Stage, TEAM};
 use serde_json::json;
 use testkit::{Access, GitServer, Repository, SshServer, Workbench, wait};
 
+use crate::manual::example;
+
 const CREDENTIALS: &str = include_str!("../../../../docs/credentials.md");
 const SIGNING: &str = include_str!("../../../../docs/commit-signing.md");
 const MESSAGES: &str = include_str!("../../../../docs/commit-messages.md");
-
-/// Returns the first example of a page that holds some words.
-fn example<'a>(page: &'a str, words: &str) -> &'a str {
-    let mut blocks = page.split("```").skip(1).step_by(2);
-    let block = blocks.find(|block| block.contains(words));
-    let block = block.unwrap_or_else(|| panic!("no example holds {words:?}"));
-    block.split_once('\n').unwrap().1
-}
 
 /// Somebody with a terminal and a running operator.
 struct Reader {

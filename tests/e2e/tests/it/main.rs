@@ -1,6 +1,6 @@
 //! The whole product on a real control plane and a real Git host, used as a person uses it.
 //!
-//! `rng`, `documents` and `plan` are shared; each other module is one promise. Every test starts its own stage, so they can run side by side.
+//! `rng`, `documents`, `manual` and `plan` are shared; each other module is one promise. Every test starts its own stage, so they can run side by side.
 
 #![allow(
     clippy::unwrap_used,
@@ -13,6 +13,7 @@ mod adopted_folder;
 mod claims;
 mod commits;
 mod documents;
+mod manual;
 mod plan;
 mod rng;
 

@@ -12,7 +12,7 @@ use e2e::stage::{GIT_PASSWORD, GIT_USER, REPOSITORY, Setting, Stage};
 use serde_json::json;
 use testkit::{ControlPlane, Tool, Tools, Workbench, wait};
 
-const PAGE: &str = include_str!("../../../../docs/tutorial.md");
+use crate::manual::{TUTORIAL, blocks};
 
 /// Where the reader sleeps until a push has happened, the test waits for it, which also holds on a busy machine.
 const SLEEP: &str = r#"
@@ -25,13 +25,6 @@ sleep() {
   return 1
 }
 "#;
-
-/// Returns the code blocks of one language.
-fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
-    let blocks = text.split("```").skip(1).step_by(2);
-    let code = |block: &'a str| block.strip_prefix(language)?.strip_prefix('\n');
-    blocks.filter_map(code).collect()
-}
 
 /// A terminal in a clone of this repository, with Git logged in to the host.
 struct Terminal {
@@ -102,7 +95,7 @@ fn the_tutorial_leads_to_an_attributed_commit() {
     let without_attribution = ["--author-attribution=false".to_owned()];
     stage.start_operator_with(&without_attribution).unwrap();
 
-    let (before, after) = PAGE.split_once("## 5. Become the author").unwrap();
+    let (before, after) = TUTORIAL.split_once("## 5. Become the author").unwrap();
     let steps = blocks(before, "sh");
     let terminal = Terminal::new(&stage, steps[0]);
     let printed = terminal.run(&stage, &steps[1..]);

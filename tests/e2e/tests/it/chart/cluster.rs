@@ -7,6 +7,8 @@ use e2e::helm::{Helm, Release};
 use serde_json::{Value, json};
 use testkit::{ControlPlane, Kubectl, wait};
 
+use crate::manual::{INSTALL, example};
+
 const SERVICE_ACCOUNT: &str = "system:serviceaccount:gitops-reverser:gitops-reverser";
 
 struct Cluster {
@@ -88,8 +90,12 @@ fn it_installs_and_leaves_nothing_behind() {
     helm.run(None, &package).unwrap();
     let package = workbench.path(format!("gitops-reverser-{version}.tgz"));
     let admin = cluster.control_plane.admin();
-    helm.install(admin, &package, &Release::default(), &json!({}), &[])
-        .unwrap();
+    let notes = helm.install(admin, &package, &Release::default(), &json!({}), &[]);
+    let notes = notes.unwrap();
+    let steps = example(INSTALL, "helm uninstall").lines();
+    let without_comment = |line: &str| format!("  {}\n", line.split('#').next().unwrap().trim());
+    let steps: String = steps.map(without_comment).collect();
+    assert!(notes.contains(&steps), "no\n{steps}in\n{notes}");
     let installed = everything(&kubectl).unwrap();
     for object in [
         "Deployment gitops-reverser gitops-reverser",
