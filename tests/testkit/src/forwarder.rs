@@ -1,7 +1,7 @@
 //! A wire to a server that can be cut, so that a test can break connections without touching either end.
 
 use std::io;
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 
@@ -26,17 +26,21 @@ struct Wire {
 impl Forwarder {
     /// Starts in front of the server at that address or `https://` URL.
     pub fn to(server: &str) -> Result<Self> {
-        Self::start(0, server.trim_start_matches("https://").to_owned())
+        Self::at(
+            (Ipv4Addr::LOCALHOST, 0),
+            server.trim_start_matches("https://"),
+        )
     }
 
     /// Forwards one port of this machine to another.
     pub fn between(from: u16, to: u16) -> Result<Self> {
-        Self::start(from, format!("127.0.0.1:{to}"))
+        Self::at((Ipv4Addr::LOCALHOST, from), &format!("127.0.0.1:{to}"))
     }
 
-    fn start(port: u16, server: String) -> Result<Self> {
-        let listener =
-            TcpListener::bind(("127.0.0.1", port)).context("cannot listen for a forwarder")?;
+    /// Listens at an address and forwards to the server at `HOST:PORT`.
+    pub fn at(address: (Ipv4Addr, u16), server: &str) -> Result<Self> {
+        let server = server.to_owned();
+        let listener = TcpListener::bind(address).context("cannot listen for a forwarder")?;
         let address = listener.local_addr().context("a listener has an address")?;
         let wire = Arc::new(Mutex::new(Wire::default()));
         let shared = Arc::clone(&wire);

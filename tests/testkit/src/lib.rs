@@ -23,6 +23,7 @@ pub mod json_server;
 pub mod kubeconfig;
 pub mod kubectl;
 pub mod network;
+pub mod node;
 pub mod oidc;
 pub mod pki;
 pub mod ports;

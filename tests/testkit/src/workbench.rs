@@ -50,6 +50,7 @@ rm -rf -- "$1" || { sleep 1; rm -rf -- "$1"; }
 pub struct Workbench {
     guardian: Arc<Guardian>,
     folder: Option<TempDir>,
+    is_kept: bool,
 }
 
 impl Workbench {
@@ -63,7 +64,13 @@ impl Workbench {
         Ok(Self {
             guardian,
             folder: Some(folder),
+            is_kept: false,
         })
+    }
+
+    /// Leaves the directory in place at the end, as a panic does.
+    pub fn keep(&mut self) {
+        self.is_kept = true;
     }
 
     /// Returns the folder, which exists as long as this value does.
@@ -122,7 +129,7 @@ impl Drop for Workbench {
         let Some(folder) = self.folder.take() else {
             return;
         };
-        if thread::panicking() || env::var_os(KEEP).is_some() {
+        if self.is_kept || thread::panicking() || env::var_os(KEEP).is_some() {
             eprintln!("testkit: logs are kept in {}", folder.keep().display());
         }
     }

@@ -15,6 +15,7 @@ mod build;
 mod go;
 pub mod machine;
 mod module;
+pub mod node;
 pub mod repository;
 mod sources;
 

@@ -14,11 +14,13 @@ use toolchain::repository::root;
 
 use crate::build::{cargo_succeeds, succeeds};
 
+const CHART_IMAGE: &str = concat!("localhost/gitops-reverser:", env!("CARGO_PKG_VERSION"));
+
 /// Build the container image as an OCI archive, without a daemon.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// The name of the image; the default is the chart's.
-    #[arg(long, default_value = concat!("localhost/gitops-reverser:", env!("CARGO_PKG_VERSION")))]
+    #[arg(long, default_value = CHART_IMAGE)]
     tag: String,
     /// Where to write the archive [default: target/gitops-reverser.oci.tar].
     #[arg(long, value_name = "FILE")]
@@ -58,11 +60,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Packages the binary that the tests use, and puts the archive beside it for the suite `image`.
+/// Packages the binary that the tests use, and puts the archive beside it for the suite `node`.
 pub(crate) fn build_for_tests() -> Result<()> {
     let binary = std::env::current_exe()?.with_file_name("gitops-reverser");
     let arguments = Arguments {
-        tag: "localhost/gitops-reverser:test".to_owned(),
+        tag: CHART_IMAGE.to_owned(),
         output: Some(binary.with_extension("oci.tar")),
         binary: Some(binary),
     };

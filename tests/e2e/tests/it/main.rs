@@ -54,7 +54,7 @@ mod sources;
 mod ssh;
 mod status;
 mod stored_formats;
-mod suite_image;
+mod suite_node;
 mod tutorial;
 mod unreachable_api;
 mod verbs;

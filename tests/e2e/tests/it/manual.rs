@@ -1,4 +1,12 @@
-//! Pages of the manual, and the examples in them.
+//! Pages of the manual, the examples in them, and a terminal to run those in.
+
+use std::ffi::OsString;
+use std::os::unix::fs::symlink;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use e2e::stage::{GIT_PASSWORD, GIT_USER};
+use testkit::{Kubeconfig, Workbench, tools};
 
 pub(crate) const INSTALL: &str = include_str!("../../../../docs/install.md");
 pub(crate) const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
@@ -16,4 +24,46 @@ pub(crate) fn example<'a>(page: &'a str, words: &str) -> &'a str {
     let block = blocks.find(|block| block.contains(words));
     let block = block.unwrap_or_else(|| panic!("no example contains {words:?}"));
     block.split_once('\n').unwrap().1
+}
+
+/// A terminal in a clone of this repository, with Git logged in to the host.
+pub(crate) struct Terminal {
+    pub(crate) home: Workbench,
+    path: OsString,
+    kubeconfig: Kubeconfig,
+}
+
+impl Terminal {
+    pub(crate) fn new(path: OsString, kubeconfig: &Kubeconfig) -> Result<Self> {
+        let home = Workbench::new("reader")?;
+        for directory in ["charts", "docs"] {
+            symlink(
+                tools::repository::root().join(directory),
+                home.path(directory),
+            )?;
+        }
+        let login = format!("default login {GIT_USER} password {GIT_PASSWORD}\n");
+        home.write(".netrc", login)?;
+        Ok(Self {
+            home,
+            path,
+            kubeconfig: kubeconfig.clone(),
+        })
+    }
+
+    /// Runs a script in one shell, up to the first command that fails, and returns what it prints.
+    pub(crate) fn run(&self, script: &str) -> Result<String> {
+        let output = Command::new("sh")
+            .args(["-ec", script])
+            .env_clear()
+            .env("PATH", &self.path)
+            .env("HOME", self.home.folder())
+            .env("KUBECONFIG", self.kubeconfig.path())
+            .current_dir(self.home.folder())
+            .output()?;
+        let printed = String::from_utf8(output.stdout)?;
+        let errors = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "{script}\n{printed}\n{errors}");
+        Ok(printed)
+    }
 }

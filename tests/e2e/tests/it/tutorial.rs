@@ -1,18 +1,18 @@
 //! The tutorial, run as it is written: every shell block in order, with the output that the page promises.
 
-use std::os::unix::fs::symlink;
-use std::process::Command;
-
-use anyhow::ensure;
+use anyhow::{Result, ensure};
 use e2e::attribution::AuditSetup;
 use e2e::chart;
 use e2e::current::Scrape;
 use e2e::helm::{Helm, Release};
-use e2e::stage::{GIT_PASSWORD, GIT_USER, REPOSITORY, Setting, Stage};
+use e2e::stage::{GIT_PASSWORD, REPOSITORY, Setting};
 use serde_json::json;
-use testkit::{ControlPlane, Tool, Tools, Workbench, wait};
+use testkit::{ControlPlane, Repository, Tool, Tools, wait};
 
-use crate::manual::{TUTORIAL, blocks};
+use crate::manual::{TUTORIAL, Terminal, blocks};
+
+/// The repository that the page names.
+pub(crate) const URL: &str = "https://git.example.com/acme/shop.git";
 
 /// Where the reader sleeps until a push has happened, the test waits for it, which also holds on a busy machine.
 const SLEEP: &str = r#"
@@ -26,48 +26,33 @@ sleep() {
 }
 "#;
 
-/// A terminal in a clone of this repository, with Git logged in to the host.
-struct Terminal {
-    home: Workbench,
-    tools: Tools,
-    exports: String,
-}
-
-impl Terminal {
-    fn new(stage: &Stage, exports: &str) -> Self {
-        let home = Workbench::new("reader").unwrap();
-        symlink(chart::folder().join(".."), home.path("charts")).unwrap();
-        let login = format!("machine 127.0.0.1 login {GIT_USER} password {GIT_PASSWORD}\n");
-        home.write(".netrc", login).unwrap();
-        let exports = exports
-            .replace(
-                "https://git.example.com/acme/shop.git",
-                &stage.git.url(REPOSITORY),
-            )
-            .replace("your-token", GIT_PASSWORD);
-        Self {
-            home,
-            tools: Tools::ensure(&[Tool::Kubectl, Tool::Helm]).unwrap(),
-            exports,
-        }
+/// Follows the page as `user`, with the repository at `url`. `set_up_attribution` stands for the page that step 5 links to.
+pub(crate) fn follow(
+    terminal: &Terminal,
+    user: &str,
+    url: &str,
+    repository: &Repository,
+    set_up_attribution: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let (before, after) = TUTORIAL.split_once("## 5. Become the author").unwrap();
+    let steps = blocks(before, "sh");
+    let exports = steps[0]
+        .replace(URL, url)
+        .replace("your-token", GIT_PASSWORD);
+    let run = |blocks: &[&str]| terminal.run(&[SLEEP, &exports, &blocks.concat()].concat());
+    let printed = run(&steps[1..])?;
+    ensure!(printed.contains("  greeting: hello\n"), "{printed}");
+    for line in blocks(before, "diff")[0].lines() {
+        ensure!(printed.contains(line), "no {line:?} in {printed}");
     }
 
-    /// Runs the blocks in one shell and returns what they print.
-    fn run(&self, stage: &Stage, blocks: &[&str]) -> String {
-        let script = [SLEEP, &self.exports, &blocks.concat()].concat();
-        let output = Command::new("sh")
-            .args(["-ec", &script])
-            .env_clear()
-            .env("PATH", self.tools.search_path().unwrap())
-            .env("HOME", self.home.folder())
-            .env("KUBECONFIG", stage.control_plane.admin().path())
-            .current_dir(self.home.folder())
-            .output()
-            .unwrap();
-        let log = stage.operator().unwrap().log_tail();
-        assert!(output.status.success(), "{script}\n{output:?}\n{log}");
-        String::from_utf8(output.stdout).unwrap()
-    }
+    set_up_attribution()?;
+    let printed = run(&blocks(after, "sh"))?;
+    let attributed = format!("author {user}, committer GitOps Reverser");
+    ensure!(printed.contains(&attributed), "{printed}");
+    let kept = repository.file("mirror", "live/shop/configmaps/web.yaml")?;
+    ensure!(kept.contains("good morning"), "{kept}");
+    Ok(())
 }
 
 #[test]
@@ -95,27 +80,18 @@ fn the_tutorial_leads_to_an_attributed_commit() {
     let without_attribution = ["--author-attribution=false".to_owned()];
     stage.start_operator_with(&without_attribution).unwrap();
 
-    let (before, after) = TUTORIAL.split_once("## 5. Become the author").unwrap();
-    let steps = blocks(before, "sh");
-    let terminal = Terminal::new(&stage, steps[0]);
-    let printed = terminal.run(&stage, &steps[1..]);
-    assert!(printed.contains("  greeting: hello\n"), "{printed}");
-    for line in blocks(before, "diff")[0].lines() {
-        assert!(printed.contains(line), "no {line:?} in {printed}");
-    }
-
-    stage.stop_operator().unwrap();
-    stage.start_operator().unwrap();
-    wait::until_ok("the watch to run again", wait::GENEROUS, || {
-        let scrape = Scrape::of(stage.metrics_port)?;
-        ensure!(scrape.sum("watch_replay_duration_seconds_count", &[]) >= 1.0);
-        Ok(())
-    })
-    .unwrap();
-    let printed = terminal.run(&stage, &blocks(after, "sh"));
-    let attributed = "author administrator, committer GitOps Reverser";
-    assert!(printed.contains(attributed), "{printed}");
-    let file = "live/shop/configmaps/web.yaml";
-    let kept = stage.repository.file("mirror", file).unwrap();
-    assert!(kept.contains("good morning"), "{kept}");
+    let tools = Tools::ensure(&[Tool::Kubectl, Tool::Helm]).unwrap();
+    let path = tools.search_path().unwrap();
+    let terminal = Terminal::new(path, stage.control_plane.admin()).unwrap();
+    let (url, repository) = (stage.git.url(REPOSITORY), stage.repository.clone());
+    let followed = follow(&terminal, "administrator", &url, &repository, || {
+        stage.stop_operator()?;
+        stage.start_operator()?;
+        wait::until_ok("the watch to run again", wait::GENEROUS, || {
+            let scrape = Scrape::of(stage.metrics_port)?;
+            ensure!(scrape.sum("watch_replay_duration_seconds_count", &[]) >= 1.0);
+            Ok(())
+        })
+    });
+    followed.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.operator().unwrap().log_tail()));
 }

@@ -113,6 +113,7 @@ fn checks(binaries: &[TestBinary], report: &mut Report) {
         cargo_succeeds(&["fmt", "--all", "--check"])?;
         go_checks()
     });
+    report.stage("shellcheck", |_| shellcheck());
     report.stage("clippy", |_| {
         let all = ["clippy", "--workspace", "--all-targets"];
         succeeds(cargo().args(all).args(["--", "-D", "warnings"]))
@@ -136,6 +137,12 @@ fn checks(binaries: &[TestBinary], report: &mut Report) {
             .context("run `cargo xtask generate` and review what it changes")
     });
     report.stage("ignored", |_| suites::check_ignored_tests(binaries));
+}
+
+fn shellcheck() -> Result<()> {
+    let scripts = [".ci/run", "image/rootfs.sh", "tests/node/node.sh"];
+    let program = machine::install("shellcheck", "shellcheck")?;
+    succeeds(Command::new(program).args(scripts).current_dir(root()))
 }
 
 /// Runs gofmt and `go vet` on the Go programs that are our own.

@@ -43,8 +43,8 @@ const ROWS: Variables = &[("ROWS_CASES", "1000"), ("ROWS_SEED", NEW_SEED)];
 
 #[rustfmt::skip]
 pub(super) static ALL: &[Suite] = &[
-    Suite { name: "image", about: "the operator from the container image's file system, as a Pod runs it", steps: &[
-        Call(image::build_for_tests), Tests("e2e", "suite_image::", &[]),
+    Suite { name: "node", about: "the image in real Pods: the manual's steps, then restarts and upgrades during edits", steps: &[
+        Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::", &[]),
     ] },
     Suite { name: "gitea", about: "Gitea as the Git host", steps: &[
         Call(build_gitea), Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
@@ -188,6 +188,10 @@ pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn install_node() -> Result<()> {
+    toolchain::node::install().map(drop)
 }
 
 fn build_gitea() -> Result<()> {

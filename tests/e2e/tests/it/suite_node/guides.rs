@@ -1,0 +1,157 @@
+//! The commands of the manual, taken from its pages.
+
+use anyhow::{Result, ensure};
+use e2e::stage::GIT_PASSWORD;
+use serde_json::json;
+use testkit::wait;
+
+use super::folder::Folder;
+use super::load::Load;
+use super::pods;
+use super::site::{NEXT_TAG, RELEASE, Site, TRUST_VALUES};
+use crate::manual::{INSTALL, blocks, example};
+use crate::tutorial;
+
+const README: &str = include_str!("../../../../../README.md");
+const ATTRIBUTION: &str = include_str!("../../../../../docs/attribution.md");
+const UPGRADING: &str = include_str!("../../../../../docs/upgrading.md");
+
+const ADMIN: &str = "kubernetes-super-admin";
+
+/// Returns the `helm install` command of a page.
+fn helm_install(page: &str) -> &str {
+    let mut lines = example(page, "helm install").lines();
+    lines.find(|line| line.starts_with("helm install")).unwrap()
+}
+
+pub(super) fn install(site: &Site) -> Result<()> {
+    let version = site.terminal.run("helm version --short")?;
+    ensure!(version.starts_with("v4."), "{version}");
+    site.terminal
+        .run(&format!("{} --values {TRUST_VALUES}", helm_install(README)))?;
+    site.create_redis_secret()
+}
+
+pub(super) fn tutorial(site: &Site) -> Result<()> {
+    let repository = site.git.create_repository("acme/shop")?;
+    tutorial::follow(&site.terminal, ADMIN, tutorial::URL, &repository, || {
+        set_up_attribution(site)?;
+        // The page's "change any object", until both the watch and the audit webhook work again.
+        site.kubectl("create configmap probe -n shop")?;
+        let mut edits = 0;
+        wait::until_ok("an attributed commit", wait::GENEROUS, || {
+            edits += 1;
+            site.kubectl(&format!(
+                r#"patch configmap probe -n shop -p {{"data":{{"edit":"n{edits}"}}}}"#
+            ))?;
+            wait::until_ok("the commit", wait::GENEROUS, || {
+                let file = repository.file("mirror", "live/shop/configmaps/probe.yaml")?;
+                ensure!(file.contains(&format!("edit: n{edits}\n")), "{file}");
+                Ok(())
+            })?;
+            let author = repository.git(&["log", "-1", "--format=%an", "mirror"])?;
+            ensure!(author.trim() == ADMIN, "the author is {author}");
+            Ok(())
+        })?;
+        site.terminal.run("git -C shop pull --quiet").map(drop)
+    })
+}
+
+fn set_up_attribution(site: &Site) -> Result<()> {
+    site.terminal
+        .run(example(ATTRIBUTION, "attribution.enabled=true"))?;
+    site.terminal.run(example(ATTRIBUTION, "mkdir audit"))?;
+    pods::settled_leader(site)?;
+    let flags = example(ATTRIBUTION, "--audit-policy-file");
+    let flags = flags.replace(
+        "/etc/kubernetes",
+        site.terminal.home.folder().to_str().unwrap(),
+    );
+    site.node
+        .restart_api_server(&flags.split_whitespace().collect::<Vec<_>>())
+}
+
+/// Mirrors `team-a`, which the rest of the suite uses.
+pub(super) fn readme(site: &Site) -> Result<()> {
+    let repository = site.git.create_repository(Folder::REPOSITORY)?;
+    repository.seed(&[("README.md", "# Platform\n")])?;
+    site.kubectl("create namespace team-a")?;
+    let (_, section) = README.split_once("## Mirror a namespace").unwrap();
+    let commands = blocks(section, "sh");
+    site.terminal
+        .run(&format!("TOKEN={GIT_PASSWORD}\n{}", commands[0]))?;
+    site.admin.apply(blocks(section, "yaml")[0])?;
+    // The page's own wait is too short for a busy machine.
+    site.kubectl("wait gittarget/demo -n team-a --for=condition=Ready --timeout=2m")?;
+    site.terminal.run(commands[1]).map(drop)
+}
+
+pub(super) fn upgrade(site: &Site) -> Result<()> {
+    let commands = example(UPGRADING, "image.tag=TAG").replace("TAG", NEXT_TAG);
+    site.terminal.run(&commands).map(drop)
+}
+
+/// Runs `helm uninstall` alone, frees a namespace that is deleted meanwhile, and installs again on the same volume.
+pub(super) fn reinstall(site: &Site, load: &mut Load) -> Result<()> {
+    let values = json!({"persistence": {"enabled": true}});
+    site.configure(&values)?;
+    let claim = || anyhow::Ok(site.get(&format!("pvc/{RELEASE}"))?["metadata"]["uid"].take());
+    let first_claim = claim()?;
+    site.kubectl("create namespace stuck")?;
+    site.admin.apply_all(&[json!({
+        "apiVersion": "configbutler.ai/v1alpha3", "kind": "GitBranch",
+        "metadata": {"name": "main", "namespace": "stuck", "finalizers": ["configbutler.ai/git-branch"]},
+        "spec": {"gitProviderRef": {"name": "none"}, "branch": "main"},
+    })])?;
+
+    site.terminal
+        .run(&format!("helm uninstall {RELEASE} --namespace {RELEASE}"))?;
+    site.kubectl(&format!(
+        "wait pods --all -n {RELEASE} --for=delete --timeout=6m"
+    ))?;
+    site.kubectl("delete namespace stuck --wait=false")?;
+    wait::until_ok(
+        "the namespace to name our finalizer",
+        wait::GENEROUS,
+        || {
+            let described = site.kubectl("describe namespace stuck")?;
+            ensure!(
+                described.contains("configbutler.ai/git-branch"),
+                "{described}"
+            );
+            Ok(())
+        },
+    )?;
+    site.terminal
+        .run(&example(INSTALL, "finalizers").replace("team-a", "stuck"))?;
+
+    let options = site.values_options(&values)?;
+    site.terminal
+        .run(&format!("{} {options}", helm_install(INSTALL)))?;
+    ensure!(claim()? == first_claim, "the claim was replaced");
+    load.sync(false)?;
+    site.kubectl("wait namespace/stuck --for=delete --timeout=2m")
+        .map(drop)
+}
+
+/// Uninstalls right after an edit, which must still reach Git, and checks that nothing else is left or removed.
+pub(super) fn uninstall(site: &Site, load: &mut Load) -> Result<()> {
+    let folder = Folder::of(site)?;
+    let documents = folder.names()?;
+    let last_edit = load.edit_marker()?;
+    site.terminal.run(example(INSTALL, "helm uninstall"))?;
+    site.terminal
+        .run(example(INSTALL, "kubectl delete namespace"))?;
+    ensure!(folder.has_marker(&last_edit), "the last edit is not in Git");
+    site.kubectl("delete namespace team-a --timeout=2m")?;
+    ensure!(
+        folder.names()? == documents,
+        "documents were added or removed"
+    );
+    let kinds = "apiservices,crds,clusterroles,clusterrolebindings,roles,rolebindings";
+    let names = site.kubectl(&format!("get {kinds} --all-namespaces -o name"))?;
+    let is_ours = |name: &&str| name.contains(RELEASE) || name.contains("configbutler.ai");
+    let left: Vec<&str> = names.lines().filter(is_ours).collect();
+    ensure!(left.is_empty(), "{left:?} are left");
+    Ok(())
+}

@@ -1,0 +1,56 @@
+//! The image in real Pods, on one node: the manual from installation to uninstallation, with restarts in between.
+//!
+//! `site` is the cluster with its Git host and Redis, `guides` follows the manual, and `pods` finds the operator.
+//! `matrix` lists the restarts; `load` edits objects during each, and `folder` checks what Git has afterwards.
+#![allow(
+    clippy::print_stdout,
+    reason = "the suite reports its progress and measurements"
+)]
+
+mod folder;
+mod guides;
+mod image;
+mod load;
+mod matrix;
+mod pods;
+mod site;
+
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use testkit::node;
+
+use self::load::Load;
+use self::matrix::Selection;
+use self::site::Site;
+
+fn step<T>(name: &str, run: impl FnOnce() -> Result<T>) -> Result<T> {
+    let started = Instant::now();
+    let result = run();
+    let verdict = if result.is_ok() { "done" } else { "FAILED" };
+    println!("{name}: {verdict} after {} s", started.elapsed().as_secs());
+    result
+}
+
+#[test]
+#[ignore = "suite node"]
+fn the_manual_works_in_pods_and_no_restart_loses_a_change() -> Result<()> {
+    let selection = Selection::from_environment()?;
+    node::run_test(&Selection::VARIABLES, |node| {
+        let site = step("image", || Site::new(node))?;
+        step("install", || guides::install(&site))?;
+        step("tutorial", || guides::tutorial(&site))?;
+        step("README", || guides::readme(&site))?;
+        let mut load = Load::new(&site)?;
+        let outcomes = matrix::run(&site, &mut load, &selection)?;
+        step("process", || image::check_process(&site))?;
+        step("reinstall", || guides::reinstall(&site, &mut load))?;
+        step("uninstall", || guides::uninstall(&site, &mut load))?;
+
+        println!("{}", matrix::HEADER);
+        outcomes.iter().for_each(|outcome| println!("{outcome}"));
+        let failed = outcomes.iter().filter(|it| !it.problems.is_empty()).count();
+        ensure!(failed == 0, "{failed} of {} events failed", outcomes.len());
+        Ok(())
+    })
+}
