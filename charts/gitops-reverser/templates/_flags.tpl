@@ -9,6 +9,9 @@
 - --insecure-kubeconfig-exec={{ $manager.insecureKubeconfigExec }}
 - --insecure-kubeconfig-tls={{ $manager.insecureKubeconfigTLS }}
 - --data-dir=/var/lib/gitops-reverser
+{{- if .Values.persistence.enabled }}
+- --data-dir-persistent=true
+{{- end }}
 {{- if ne .Values.journal.store "file" }}
 - --journal={{ .Values.journal.store }}
 {{- end }}

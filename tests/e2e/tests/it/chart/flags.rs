@@ -223,6 +223,7 @@ const REACHES: &[(&str, &str, &str)] = &[
         "--leader-elect-lease-duration=30s",
     ),
     ("replicaCount", "2", "--replica-count=2"),
+    ("persistence.enabled", "true", "--data-dir-persistent=true"),
     ("journal.store", r#""redis""#, "--journal=redis"),
     ("tls.mode", r#""secret""#, "--api-tls-mode=secret"),
     ("tls.secretName", r#""mine""#, "--api-tls-secret=mine"),
@@ -272,7 +273,10 @@ const NO_FLAGS: &[&str] = &[
     "networkPolicy",
     "nodeSelector",
     "openShift",
-    "persistence",
+    "persistence.accessModes",
+    "persistence.existingClaim",
+    "persistence.size",
+    "persistence.storageClass",
     "podAnnotations",
     "podDisruptionBudget",
     "podLabels",
@@ -327,7 +331,8 @@ fn parsed(chart: &RenderedChart) -> Parsed {
 
 /// Every value of the table in one tree.
 fn every_value() -> Value {
-    let mut tree = json!({});
+    // The table has two replicas and a volume.
+    let mut tree = json!({"persistence": {"accessModes": ["ReadWriteMany"]}});
     for &(path, value, _) in REACHES {
         let mut place = &mut tree;
         for part in path.split('.') {
