@@ -46,13 +46,14 @@ impl Running {
                 ended = ended.and(Err(error));
             }
         }
+        // Before the release, so that the API server sends the audit events of later changes to the successor.
+        self.attribution.stop().await;
         self.election.release().await;
         if stays_registered && ended.is_ok() {
             tokio::time::sleep_until(endpoint_removed_at).await;
         }
         self.control.stop_receiver().await;
         self.api.stop().await;
-        self.attribution.stop().await;
         ended
     }
 
