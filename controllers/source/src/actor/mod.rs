@@ -41,6 +41,10 @@ const API_CHANGE_DEBOUNCE: Duration = Duration::from_millis(300);
 /// The API server updates discovery asynchronously, so such a round is repeated once after this long.
 const API_CHANGE_RECHECK: Duration = Duration::from_secs(3);
 
+/// How long the first watches wait for an OpenAPI document, such as that of an aggregated API that hangs. The history
+/// since their checkpoints expires meanwhile.
+const FIRST_SCHEMA_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// A source of the current time.
 pub type Clock = Arc<dyn Fn() -> Now + Send + Sync>;
 
@@ -244,11 +248,14 @@ impl Actor {
         let excluded = self.settings.excluded_groups.clone();
         let discover = async move {
             let scan = discovery::scan(&client, limit).await?;
+            let schema_limit = cluster
+                .as_ref()
+                .map_or(limit.min(FIRST_SCHEMA_TIMEOUT), |_| limit);
             let cluster = match cluster {
                 Some(known) => known,
                 None => cluster_id::read(&client, &address, limit).await?,
             };
-            let schemas = schemas::refresh(&client, limit, &scan, &excluded, &known).await;
+            let schemas = schemas::refresh(&client, schema_limit, &scan, &excluded, &known).await;
             Ok(Discovered {
                 cluster,
                 scan,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, future, stream};
 use kube::Client;
 use model::TypeId;
 use serde_json::{Map, Value};
@@ -64,6 +64,14 @@ pub(crate) struct Schemas {
 }
 
 impl Schemas {
+    /// Returns the earlier revision of a document. Its URL differs only in the hash in the query.
+    fn outdated(&self, address: &str) -> Option<(String, Arc<Vec<KindSchema>>)> {
+        let mut known = self.documents.iter();
+        let (earlier, document) =
+            known.find(|(it, _)| it.split('?').next() == address.split('?').next())?;
+        Some((earlier.clone(), Arc::clone(document)))
+    }
+
     /// Returns every schema.
     pub(crate) fn list(&self) -> Vec<KindSchema> {
         let documents = self.documents.values();
@@ -120,14 +128,20 @@ async fn read(
         reads.push(async move {
             let document = match known.documents.get(address) {
                 Some(document) => Arc::clone(document),
-                None => Arc::new(kinds(of, &get(client, answer_limit, address).await?)),
+                None => match get(client, answer_limit, address).await {
+                    Ok(document) => Arc::new(kinds(of, &document)),
+                    Err(error) => {
+                        tracing::debug!(%error, path, "the schemas of a group cannot be read");
+                        return known.outdated(address);
+                    }
+                },
             };
-            Ok::<_, ApiError>((address.to_owned(), document))
+            Some((address.to_owned(), document))
         });
     }
     let documents = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS);
     Ok(Schemas {
-        documents: documents.try_collect().await?,
+        documents: documents.filter_map(future::ready).collect().await,
     })
 }
 
