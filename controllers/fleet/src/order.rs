@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use board::DirectoryReader;
+use board::{DirectoryReader, StreamState};
 use branch::journal::JournalKey;
 use branch::{BranchIdentity, SigningKey, TargetConfig};
 use manifests::Encryption;
@@ -247,6 +247,16 @@ impl FleetHandle {
         if let Ok(Some(source)) = answer.await {
             source.accepted_before(target.clone(), moment).await;
         }
+    }
+
+    /// Returns a collection of the target whose watch is not streaming.
+    pub async fn interrupted_watch(&self, target: &TargetKey) -> Option<Collection> {
+        let (reply, answer) = oneshot::channel();
+        let _gone = self.send(Command::MirrorOf(target.clone(), reply)).await;
+        let view = answer.await.ok()??.source.now();
+        let mut streams = view.targets.get(target)?.streams.iter();
+        let (collection, _) = streams.find(|(_, stream)| stream.state != StreamState::Streaming)?;
+        Some(collection.clone())
     }
 
     /// Stops reporting the documents that gaps in the watch history left in a target's folder.

@@ -114,6 +114,9 @@ pub struct SaveWrite {
     pub accepted: AcceptedSave,
     /// `false` for the empty draft of a save that found no window.
     pub had_window: bool,
+    /// Whether it found only another author's window.
+    #[serde(default)]
+    pub saw_other_author: bool,
     /// Why some or all of the window was not written.
     pub failure: Option<String>,
 }
@@ -146,6 +149,7 @@ impl SaveWrite {
     pub fn outcome(&self, pushed: Option<&PendingWrite>) -> SaveOutcome {
         let result = match &self.failure {
             Some(failure) => SaveResult::Failed(failure.clone()),
+            None if self.saw_other_author => SaveResult::WindowMismatch,
             None if !self.had_window => SaveResult::NoWindow,
             None if pushed.is_some_and(|write| !write.objects.is_empty()) => SaveResult::Committed,
             None => SaveResult::AlreadyPresent,

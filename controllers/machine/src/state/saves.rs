@@ -117,14 +117,20 @@ impl Saves {
         }
     }
 
-    fn start_writing(&mut self, write: WriteId, accepted: AcceptedSave, had_window: bool) {
+    fn start_writing(
+        &mut self,
+        write: WriteId,
+        accepted: AcceptedSave,
+        had_window: bool,
+    ) -> &mut SaveWrite {
         let save = SaveWrite {
             write,
             accepted,
             had_window,
+            saw_other_author: false,
             failure: None,
         };
-        self.writing.insert(write, save);
+        self.writing.entry(write).insert_entry(save).into_mut()
     }
 
     fn unfinished(&self) -> impl Iterator<Item = &AcceptedSave> {
@@ -257,20 +263,29 @@ impl BranchState {
         let expired: Vec<_> = self.saves.waiting.extract_if(.., is_due).collect();
         for waiting in expired {
             let accepted = waiting.accepted;
-            if waiting.saw_other_author {
+            let has_unpushed_writes = self.has_unpushed_writes(&accepted.save.target);
+            if waiting.saw_other_author && has_unpushed_writes {
+                self.wait_for_earlier_pushes(accepted, true);
+            } else if waiting.saw_other_author {
                 self.finish_without_commit(now, &accepted, SaveResult::WindowMismatch);
             } else if let Some(cause) = self.why_unwritable(&accepted.save.target) {
                 self.fail_save(now, &accepted, &cause);
             } else if accepted.save.commit_empty {
                 self.draft_empty_commit(now, accepted);
-            } else if self.has_unpushed_writes(&accepted.save.target) {
-                // The author's edits may be in one of them, so "nothing to commit" waits for their push.
-                let behind = self.new_id();
-                self.saves.start_writing(behind, accepted, false);
+            } else if has_unpushed_writes {
+                self.wait_for_earlier_pushes(accepted, false);
             } else {
                 self.finish_without_commit(now, &accepted, SaveResult::NoWindow);
             }
         }
+    }
+
+    /// Delays "nothing to commit" until the earlier writes are pushed, since one of them may have the author's edits.
+    fn wait_for_earlier_pushes(&mut self, accepted: AcceptedSave, saw_other_author: bool) {
+        let behind = self.new_id();
+        self.saves
+            .start_writing(behind, accepted, false)
+            .saw_other_author = saw_other_author;
     }
 
     fn has_unpushed_writes(&self, target: &TargetKey) -> bool {

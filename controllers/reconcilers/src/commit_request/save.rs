@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use branch::save::{Save, SaveStatus, SaveWindow};
+use branch::save::{Save, SaveOutcome, SaveResult, SaveStatus, SaveWindow};
 use crds::commit_request::{Attach, CommitRequestStatus, WhenNothingToCommit};
 use crds::conditions::{ConditionType, Reason};
 use crds::duration::GoDuration;
@@ -270,6 +270,9 @@ impl Server {
                     self.report(request, Reason::WaitingForPush, &message).await;
                 }
                 Some(SaveStatus::Finished(outcome)) => {
+                    let outcome = &self
+                        .unless_edits_are_unseen(outcome.clone(), &save.target)
+                        .await;
                     let claim = self.claim_named_by(&save.target);
                     let ending = Ending::of(outcome, &writer.branch, claim.is_some());
                     self.finish(request, &ending).await;
@@ -290,6 +293,24 @@ impl Server {
             // The timeout retries a phase that could not be written.
             let _changed = timeout(RETRY_INTERVAL, saves.changed()).await;
         }
+    }
+
+    /// Turns "no edit was found" into a failure while a watch of the target cannot see edits.
+    async fn unless_edits_are_unseen(
+        &self,
+        mut outcome: SaveOutcome,
+        target: &TargetKey,
+    ) -> SaveOutcome {
+        if matches!(
+            outcome.result,
+            SaveResult::NoWindow | SaveResult::WindowMismatch
+        ) && let Some(collection) = self.context.fleet.interrupted_watch(target).await
+        {
+            outcome.result = SaveResult::Failed(format!(
+                "no edit was found, but the watch on {collection} is not running; check the GitTarget's conditions and create a new request"
+            ));
+        }
+        outcome
     }
 
     fn has_git_branch(&self, target: &TargetKey) -> bool {

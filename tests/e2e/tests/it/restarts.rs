@@ -222,6 +222,16 @@ fn a_narrowed_rule_and_lost_permissions_remove_no_document() {
     conditions
         .wait_for("StreamsRunning", ["False", "WatchNotPermitted", ""])
         .unwrap();
+    let request = json!({
+        "apiVersion": "configbutler.ai/v1alpha3", "kind": "CommitRequest",
+        "metadata": {"name": "save", "namespace": TEAM},
+        "spec": {"gitTargetRef": {"name": "demo"}, "window": {"attachTimeout": "1s"}},
+    });
+    stage.admin.apply_all(&[request]).unwrap();
+    stage
+        .conditions(TEAM, "commitrequest/save")
+        .wait_for("Ready", ["False", "FinalizeFailed", "is not running"])
+        .unwrap();
     stage
         .admin
         .run_with_input(&["create", "-f", "-"], &bindings)

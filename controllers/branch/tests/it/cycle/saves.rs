@@ -32,6 +32,7 @@ fn save(target: &TargetConfig, commit_empty: bool) -> SaveWrite {
             save: Arc::new(save),
         },
         had_window: true,
+        saw_other_author: false,
         failure: None,
     }
 }

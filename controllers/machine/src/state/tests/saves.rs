@@ -302,15 +302,23 @@ fn a_resumed_save_that_no_journal_knows_fails_instead_of_committing_again() {
 
 #[test]
 fn a_save_without_a_window_waits_for_the_commit_that_has_its_edits() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(5_000);
-    world.end_cycle(End::Unreachable);
-    world.save(save("s", "alice"));
-    world.pass(5_000);
-    let cause = Some("no answer".to_owned());
-    assert_eq!(world.status("s"), SaveStatus::WaitingForPush { cause });
-    world.drain();
-    assert_eq!(world.result("s"), (SaveResult::NoWindow, None));
-    assert_eq!(world.objects_per_commit(), [1]);
+    for (other, result) in [
+        (None, SaveResult::NoWindow),
+        (Some("bob"), SaveResult::WindowMismatch),
+    ] {
+        let mut world = World::settled();
+        world.send(delivery("a", "x", 1, "alice"));
+        world.pass(5_000);
+        world.end_cycle(End::Unreachable);
+        if let Some(other) = other {
+            world.send(delivery("a", "y", 1, other));
+        }
+        world.save(save("s", "alice"));
+        world.pass(5_000);
+        let cause = Some("no answer".to_owned());
+        assert_eq!(world.status("s"), SaveStatus::WaitingForPush { cause });
+        world.drain();
+        assert_eq!(world.result("s"), (result, None));
+        assert_eq!(world.objects_per_commit()[0], 1);
+    }
 }
