@@ -231,6 +231,11 @@ GitTarget:
   - {path: "status.streams.replaying", type: "integer", required: true, list: status}
   - {path: "status.streams.summary", type: "string", required: true, list: status}
   - {path: "status.streams.total", type: "integer", required: true, list: status}
+  - {path: "status.unobservedDeletions", type: "Object", list: status}
+  - {path: "status.unobservedDeletions.count", type: "integer", required: true, list: status}
+  - {path: "status.unobservedDeletions.from", type: "string", required: true, list: status}
+  - {path: "status.unobservedDeletions.objects", type: "[]string", required: true, list: status}
+  - {path: "status.unobservedDeletions.to", type: "string", required: true, list: status}
 
 WatchRule:
   - {path: "spec.gitTargetRef", type: "Object", required: true, list: field table}

@@ -12,7 +12,7 @@ const CHANGES: usize = 4;
 const DISCONNECTS: usize = 3;
 
 #[test]
-fn one_streaming_watch_each_session_no_list_and_one_commit_for_each_change() {
+fn each_change_is_one_commit_across_cut_connections_and_nothing_is_listed_in_pages() {
     let setting = Setting {
         idle_timeout: "0s".to_owned(),
         ..Setting::default()
@@ -38,7 +38,7 @@ fn one_streaming_watch_each_session_no_list_and_one_commit_for_each_change() {
         wanted += 1;
         wire.repair();
         wait::until("the next session", wait::GENEROUS, || {
-            (sessions(&stage).len() == round + 2).then_some(())
+            (sessions(&stage).len() == 2 * round + 3).then_some(())
         })
         .unwrap();
         wait_commits(&stage, wanted);
@@ -77,11 +77,11 @@ fn restart_of_the_api_server(stage: &Stage, before: usize) {
 fn check_sessions(stage: &Stage) {
     let sessions = sessions(stage);
     eprintln!("sessions: {sessions:?}");
-    assert_eq!(sessions.len(), 1 + DISCONNECTS);
+    assert_eq!(sessions.len(), 1 + 2 * DISCONNECTS);
     assert_eq!(sessions[0], Opening::Anew);
-    for session in &sessions[1..] {
-        let Opening::From(version) = session else {
-            panic!("{session:?} after a cut");
+    for after_cut in sessions[1..].chunks(2) {
+        let [Opening::Anew, Opening::From(version)] = after_cut else {
+            panic!("{after_cut:?} instead of a streaming list and the history");
         };
         assert!(version.parse::<u64>().unwrap() > 0, "{version}");
     }
