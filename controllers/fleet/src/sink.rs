@@ -50,6 +50,10 @@ impl Sink for BranchSink {
                     .or_else(|| base.parent.as_ref()?.commit.clone())
             }),
             oldest_deletion: target.unpublished_deletions.get(collection).copied(),
+            others_with_deletions: (target.unpublished_deletions.keys())
+                .filter(|other| other.type_id == collection.type_id && *other != collection)
+                .cloned()
+                .collect(),
             gap: target.gaps.get(collection).copied(),
         })
     }

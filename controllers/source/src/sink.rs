@@ -40,6 +40,8 @@ pub struct Published {
     pub commit: Option<CommitId>,
     /// The resourceVersion of the oldest deletion that is not in Git.
     pub oldest_deletion: Option<u64>,
+    /// The target's other collections of the type that have such a deletion.
+    pub others_with_deletions: Vec<Collection>,
     /// The gap that is still reported for the collection, or has yet to be.
     pub gap: Option<Gap>,
 }

@@ -245,7 +245,7 @@ impl TargetState {
         }
     }
 
-    /// Stops counting retained documents that somebody removed from the folder.
+    /// Stops counting retained documents that somebody removed from the folder, or whose objects an applier created.
     pub(super) fn forget_retained(&mut self, now: Now, removed: &[ResourceId]) {
         for id in removed {
             for retained in self.retained.values_mut() {

@@ -1,6 +1,6 @@
 //! How checkpoints are spread over Leases and encoded in them. Pure. This is a stored format.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::ResourceExt;
@@ -13,6 +13,8 @@ use source::TargetCheckpoints;
 pub(super) const SHARDS: usize = 16;
 const ANNOTATION: &str = "configbutler.ai/checkpoints";
 const VERSION: u32 = 1;
+/// The API server allows 256 KiB of annotations.
+const MAX_BYTES: usize = 240 * 1024;
 
 pub(super) type Targets = BTreeMap<Uid, TargetCheckpoints>;
 
@@ -30,6 +32,22 @@ pub(super) fn shard_of(uid: &Uid) -> usize {
 
 pub(super) fn lease_name(prefix: &ObjectName, shard: usize) -> String {
     format!("{prefix}-checkpoint-{shard}")
+}
+
+/// Removes the largest targets until the rest fits into a Lease, so that one cannot crowd the others out. Returns those.
+pub(super) fn fit(targets: &mut Targets) -> BTreeSet<Uid> {
+    let size =
+        |entry: &(&Uid, &TargetCheckpoints)| serde_json::to_vec(entry).map_or(0, |json| json.len());
+    let mut sizes = Vec::from_iter(targets.iter().map(|entry| (size(&entry), entry.0.clone())));
+    sizes.sort();
+    let mut total = 0;
+    sizes.retain(|(size, _)| {
+        total += size;
+        total > MAX_BYTES
+    });
+    let left_out: BTreeSet<_> = sizes.into_iter().map(|(_, uid)| uid).collect();
+    targets.retain(|uid, _| !left_out.contains(uid));
+    left_out
 }
 
 /// Returns the Lease and the size of its content.
@@ -111,6 +129,17 @@ mod tests {
         assert_eq!(targets.keys().map(shard_of).collect::<Vec<_>>(), [12]);
         let (written, _) = encode("name".to_owned(), None, targets);
         assert_eq!(written.annotations()[ANNOTATION], FORMAT_1);
+    }
+
+    #[test]
+    fn a_target_that_is_too_large_is_left_out_alone() {
+        let large = FORMAT_1
+            .replace("c0ffee", "cafe")
+            .replace("app=web", &"x".repeat(MAX_BYTES));
+        let mut targets = decode(&lease(&large)).unwrap();
+        targets.extend(decode(&lease(FORMAT_1)).unwrap());
+        assert_eq!(fit(&mut targets), [Uid::new("cafe").unwrap()].into());
+        assert_eq!(targets, decode(&lease(FORMAT_1)).unwrap());
     }
 
     #[test]

@@ -29,25 +29,38 @@ const BYTES_PER_SECOND: f64 = 64.0 * 1024.0;
 /// How often the checkpoints of deleted targets are removed.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(30);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-const MAX_READ_ATTEMPTS: u32 = 5;
 /// Consecutive failed writes after which the targets report it.
 const FAILURES_TO_REPORT: u32 = 3;
+const TOO_LARGE: &str = "the checkpoints of this target do not fit into their Lease; select fewer types or namespaces, or use shorter selectors";
 
 /// What the reconcilers need to know about the stored checkpoints.
 #[derive(Default)]
 pub(crate) struct CheckpointStatus {
     /// Cancelled once the stored checkpoints are restored, or have proved unreadable.
     pub(crate) restored: CancellationToken,
-    errors: Mutex<[Option<String>; SHARDS]>,
+    errors: Mutex<[Problems; SHARDS]>,
+}
+
+/// The problems of one Lease.
+#[derive(Default, Clone, PartialEq)]
+struct Problems {
+    write_error: Option<String>,
+    /// The targets that do not fit.
+    too_large: BTreeSet<Uid>,
 }
 
 impl CheckpointStatus {
     /// Returns why the checkpoints of a target are not being stored.
     pub(crate) fn error_of(&self, target: &Uid) -> Option<String> {
-        self.errors()[shard_of(target)].clone()
+        let problems = &self.errors()[shard_of(target)];
+        let too_large = problems
+            .too_large
+            .contains(target)
+            .then(|| TOO_LARGE.to_owned());
+        too_large.or_else(|| problems.write_error.clone())
     }
 
-    fn errors(&self) -> MutexGuard<'_, [Option<String>; SHARDS]> {
+    fn errors(&self) -> MutexGuard<'_, [Problems; SHARDS]> {
         self.errors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -86,15 +99,15 @@ pub(crate) async fn run(context: Arc<Context>, drained: CancellationToken) {
 impl Store {
     async fn restore(&self, index: usize) -> Shard {
         let name = self.name(index);
-        let mut attempts = 1;
+        // Watches that started without their checkpoints would overwrite them, so only a refusal ends the wait.
         let read = loop {
             match within(self.api.get_opt(&name)).await {
-                Err(error) if attempts < MAX_READ_ATTEMPTS && !has_code(&error, 403) => {
-                    attempts += 1;
+                Err(error) if !has_code(&error, 403) => {
+                    tracing::warn!(lease = name, %error, "cannot read checkpoints; retrying");
                 }
                 read => break read,
             }
-            sleep(MIN_INTERVAL * attempts).await;
+            sleep(INTERVAL).await;
         };
         let lease = read
             .inspect_err(|error| tracing::warn!(lease = name, %error, "cannot read checkpoints"));
@@ -153,14 +166,15 @@ impl Store {
     /// Writes one Lease, and returns how many bytes that took.
     async fn write(&self, index: usize, shard: &mut Shard, is_last: bool) -> usize {
         let checkpoints = self.context.fleet.checkpoints();
-        let targets = checkpoints.export(|uid| shard_of(uid) == index, is_last);
+        let mut targets = checkpoints.export(|uid| shard_of(uid) == index, is_last);
         if targets.is_empty() && shard.resource_version.is_none() {
             shard.failures = 0;
             return 0;
         }
+        let too_large = format::fit(&mut targets);
         let (mut lease, size) =
             format::encode(self.name(index), shard.resource_version.clone(), targets);
-        let error = match within(self.put(&mut lease)).await {
+        let write_error = match within(self.put(&mut lease)).await {
             Ok(written) => {
                 *shard = Shard {
                     resource_version: written.resource_version(),
@@ -176,7 +190,14 @@ impl Store {
                 Some(self.describe(index, &error))
             }
         };
-        self.report(index, error).await;
+        self.report(
+            index,
+            Problems {
+                write_error,
+                too_large,
+            },
+        )
+        .await;
         size
     }
 
@@ -220,13 +241,16 @@ impl Store {
         )
     }
 
-    /// Wakes the targets of a Lease if its error has changed.
-    async fn report(&self, index: usize, error: Option<String>) {
-        if std::mem::replace(&mut self.context.checkpoints.errors()[index], error.clone()) == error
-        {
+    /// Wakes the targets of a Lease if its problems have changed.
+    async fn report(&self, index: usize, problems: Problems) {
+        let before = std::mem::replace(
+            &mut self.context.checkpoints.errors()[index],
+            problems.clone(),
+        );
+        if before == problems {
             return;
         }
-        if let Some(error) = error {
+        if let Some(error) = problems.write_error {
             tracing::warn!("{error}");
         }
         for target in self.context.stores.git_targets.state() {

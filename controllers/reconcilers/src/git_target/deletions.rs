@@ -62,7 +62,7 @@ pub(crate) fn describe(documents: &Unobserved) -> String {
         named.push(format!("and {} more", documents.count - named.len()));
     }
     format!(
-        "{} document(s) have no object and are kept, because the API server has no watch history from {} to {}; \
+        "{} document(s) have no selected object and are kept, because the API server has no watch history from {} to {}; \
          remove them from Git if their objects were deleted on purpose, or set the annotation \
          reconcile.configbutler.ai/requestedAt to keep them: {}",
         documents.count,

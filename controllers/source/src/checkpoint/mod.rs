@@ -11,7 +11,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use model::{Collection, TargetKey, TypeId, Uid};
+use model::{Collection, Gap, TargetKey, TypeId, Uid};
 use policy::overlap::overlaps;
 use tokio::sync::{Notify, watch};
 
@@ -234,10 +234,24 @@ impl TrackedWatch {
     /// Returns whether the watch's checkpoint changed.
     fn advance(&self, collection: &Collection, stored: &mut TargetCheckpoints) -> bool {
         let cursor = self.cursor.borrow().clone();
-        let published = self.sink.published(&self.target, collection);
+        let mut published = self.sink.published(&self.target, collection);
         let has_ended = self.cursor.has_changed().is_err();
         let key = key_of(collection);
         let before = stored.collections.get(&key);
+        // The deletions of a collection that this one has replaced cannot be read again under this selector. If they
+        // are lost before they are pushed, the next watch reports their documents.
+        if let Some(published) = &mut published
+            && published
+                .others_with_deletions
+                .iter()
+                .any(|other| overlaps(other, collection))
+        {
+            let now = Gap {
+                from: cursor.at,
+                to: cursor.at,
+            };
+            published.gap = published.gap.or(before.and_then(|it| it.gap)).or(Some(now));
+        }
         let next = Checkpoint::advanced(before, &cursor, has_ended, published);
         let Some(next) = next.filter(|next| before != Some(next)) else {
             return false;

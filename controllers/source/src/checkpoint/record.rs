@@ -136,7 +136,7 @@ mod tests {
         Some(Published {
             commit: commit(digit),
             oldest_deletion,
-            gap: None,
+            ..Published::default()
         })
     }
 

@@ -4,10 +4,10 @@ use model::{Delivery, Namespace, ObjectName, Scope, Selector, Snapshot};
 use super::*;
 use crate::sink::{Handover, Published};
 
-/// A branch that has published everything.
-struct UpToDate;
+/// A branch that only says what it has published.
+struct Branch(Published);
 
-impl Sink for UpToDate {
+impl Sink for Branch {
     fn offer(&self, _: Delivery) -> BoxFuture<'_, Handover> {
         Box::pin(future::pending())
     }
@@ -25,7 +25,7 @@ impl Sink for UpToDate {
     }
 
     fn published(&self, _: &TargetKey, _: &Collection) -> Option<Published> {
-        Some(Published::default())
+        Some(self.0.clone())
     }
 }
 
@@ -43,6 +43,22 @@ fn config_maps(namespace: Option<&str>) -> Collection {
     }
 }
 
+fn ended_at(version: u64, published: Published) -> TrackedWatch {
+    let cursor = Cursor {
+        version: Some(version),
+        objects: Some(version),
+        ..Cursor::default()
+    };
+    TrackedWatch {
+        target: TargetKey::new(
+            Namespace::new("a").unwrap(),
+            ObjectName::new("apps").unwrap(),
+        ),
+        sink: Arc::new(Branch(published)),
+        cursor: watch::channel(cursor).1,
+    }
+}
+
 /// Runs a watch that ends at `version`, and returns the versions and digests that it was told to start from.
 fn watch(
     checkpoints: &Checkpoints,
@@ -50,19 +66,7 @@ fn watch(
     collection: &Collection,
     version: u64,
 ) -> Vec<(Option<u64>, Option<u64>)> {
-    let cursor = Cursor {
-        version: Some(version),
-        objects: Some(version),
-        ..Cursor::default()
-    };
-    let tracked = TrackedWatch {
-        target: TargetKey::new(
-            Namespace::new("a").unwrap(),
-            ObjectName::new("apps").unwrap(),
-        ),
-        sink: Arc::new(UpToDate),
-        cursor: watch::channel(cursor).1,
-    };
+    let tracked = ended_at(version, Published::default());
     let points = checkpoints.start(&uid(), cluster, collection, tracked);
     points
         .iter()
@@ -124,4 +128,24 @@ fn only_a_direct_successor_of_a_changed_rule_inherits_its_checkpoint() {
         [],
         "the rule was removed for a while"
     );
+}
+
+#[test]
+fn an_unpushed_deletion_of_a_replaced_collection_is_stored_as_a_gap() {
+    let shop = config_maps(Some("shop"));
+    for (other, is_gap) in [(None, true), (Some("team-b"), false)] {
+        let checkpoints = Checkpoints::default();
+        let published = Published {
+            others_with_deletions: vec![config_maps(other)],
+            ..Published::default()
+        };
+        checkpoints.start(&uid(), "one", &shop, ended_at(10, published));
+        let points = restarted(&checkpoints, false).start(
+            &uid(),
+            "one",
+            &shop,
+            ended_at(20, Published::default()),
+        );
+        assert_eq!(points[0].checkpoint.gap.is_some(), is_gap);
+    }
 }

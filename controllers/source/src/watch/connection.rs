@@ -5,7 +5,7 @@ use futures::stream::BoxStream;
 use kube::Client;
 use kube::api::{ListParams, WatchParams};
 use kube::core::Request;
-use model::{Collection, Scope, ServedType};
+use model::{Collection, Scope, Selector, ServedType};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -28,7 +28,11 @@ pub(crate) trait CollectionApi: Send + Sync + 'static {
     fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>>;
 
     /// Opens a stream of the events after a resourceVersion that lasts [`HISTORY_SECONDS`].
-    fn history(&self, after: u64) -> BoxFuture<'_, Result<EventStream, ApiError>>;
+    fn history(
+        &self,
+        after: u64,
+        selector: &Selector,
+    ) -> BoxFuture<'_, Result<EventStream, ApiError>>;
 
     /// Reads one page of the collection. Only used after a streaming list has failed.
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>>;
@@ -59,7 +63,6 @@ impl KubeCollection {
         served: &ServedType,
         settings: &Settings,
     ) -> Self {
-        let selects_all = collection.selector.selects_all();
         // Jitter, so that watches that start together do not reconnect together.
         let share = 0.8 + 0.2 * pace::jitter(collection, 0);
         let session_limit = settings.session_limit.mul_f64(share);
@@ -67,18 +70,23 @@ impl KubeCollection {
             client,
             served: served.clone(),
             path: path(collection, served),
-            selector: (!selects_all).then(|| collection.selector.as_str().to_owned()),
+            selector: label_selector(&collection.selector),
             session_seconds: u32::try_from(session_limit.as_secs()).unwrap_or(u32::MAX),
         }
     }
 
-    async fn open(&self, opening: Opening, seconds: u32) -> Result<EventStream, ApiError> {
+    async fn open(
+        &self,
+        opening: Opening,
+        label_selector: Option<String>,
+        seconds: u32,
+    ) -> Result<EventStream, ApiError> {
         let (initial_events, from) = match opening {
             Opening::Replay => (true, String::new()),
             Opening::Resume { resource_version } => (false, resource_version),
         };
         let parameters = WatchParams {
-            label_selector: self.selector.clone(),
+            label_selector,
             field_selector: None,
             timeout: Some(seconds),
             bookmarks: true,
@@ -130,17 +138,29 @@ impl KubeCollection {
 
 impl CollectionApi for KubeCollection {
     fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>> {
-        Box::pin(self.open(opening, self.session_seconds))
+        Box::pin(self.open(opening, self.selector.clone(), self.session_seconds))
     }
 
-    fn history(&self, after: u64) -> BoxFuture<'_, Result<EventStream, ApiError>> {
+    fn history(
+        &self,
+        after: u64,
+        selector: &Selector,
+    ) -> BoxFuture<'_, Result<EventStream, ApiError>> {
         let resource_version = after.to_string();
-        Box::pin(self.open(Opening::Resume { resource_version }, HISTORY_SECONDS))
+        Box::pin(self.open(
+            Opening::Resume { resource_version },
+            label_selector(selector),
+            HISTORY_SECONDS,
+        ))
     }
 
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>> {
         Box::pin(self.page(after))
     }
+}
+
+fn label_selector(selector: &Selector) -> Option<String> {
+    (!selector.selects_all()).then(|| selector.as_str().to_owned())
 }
 
 fn path(collection: &Collection, served: &ServedType) -> String {

@@ -4,7 +4,7 @@
 //! delivered, so it processes those events like live ones. A new watch does not, so it takes only the deletions of
 //! objects that are still absent, and leaves everything else to the snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,12 +20,14 @@ use super::deliver::Delivering;
 use super::memory::Memory;
 use super::run::{CollectionWatch, Ended, Flow, SILENCE_MARGIN};
 use super::session::{Receipt, WatchEvent};
-use crate::api_error::ApiErrorKind;
-use crate::checkpoint::ResumePoint;
+use crate::api_error::{ApiError, ApiErrorKind};
+use crate::checkpoint::{Checkpoint, ResumePoint};
 use crate::metrics::Recovery;
 
 /// How many requests may fail before the history counts as unavailable.
 const MAX_FAILURES: u32 = 3;
+/// How long a server that sheds load is waited for before its answers count as failures.
+const MAX_DELAY: Duration = Duration::from_secs(60);
 /// A stream that ends sooner than this was cut off.
 const SHORTEST_STREAM: Duration = Duration::from_secs(HISTORY_SECONDS as u64 - 1);
 
@@ -45,7 +47,11 @@ struct History {
     /// The open stream, with when and where it began.
     stream: Option<(EventStream, Instant, u64)>,
     failures: u32,
+    /// How long the server has asked us to wait so far.
+    delayed: Duration,
     is_unavailable: bool,
+    /// Whether it is unavailable because the server has dropped its beginning.
+    is_expired: bool,
 }
 
 impl History {
@@ -58,7 +64,9 @@ impl History {
             until,
             stream: None,
             failures: 0,
+            delayed: Duration::ZERO,
             is_unavailable: range.is_none(),
+            is_expired: false,
         }
     }
 }
@@ -103,7 +111,9 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let interrupted_at = self.cursor.borrow().at;
         let mut different = handing.session.memory().differences(listed);
         while !different.is_empty()
-            && let Some(event) = self.next_in(&mut history, handing).await?
+            && let Some(event) = self
+                .next_in(&mut history, &self.collection, handing)
+                .await?
         {
             let id = self.identity(&event);
             self.handle_live(handing, event).await?;
@@ -114,11 +124,61 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 id => different.extend(id),
             }
         }
-        let has_vanished = different.iter().any(|id| !listed.contains(id));
+        let is_delivered = different.is_empty();
+        let mut vanished = different;
+        vanished.retain(|id| !listed.contains(id));
+        if history.is_expired && !vanished.is_empty() {
+            self.recover_latest_deletions(handing, listed, history, &mut vanished)
+                .await?;
+        }
         Ok(HistoryOutcome {
-            is_delivered: different.is_empty(),
-            gap: has_vanished.then(|| self.gap_since(interrupted_at)),
+            is_delivered,
+            gap: (!vanished.is_empty()).then(|| self.gap_since(interrupted_at)),
         })
+    }
+
+    /// Delivers the deletions in the part of an expired range that the server still has, such as those between its
+    /// restart and our reconnect. Other events are left out, because their authors would be credited with the gap's edits.
+    async fn recover_latest_deletions(
+        &self,
+        handing: &mut Delivering,
+        listed: &Memory,
+        expired: History,
+        vanished: &mut BTreeSet<ResourceId>,
+    ) -> Flow {
+        let until = expired.until;
+        let range = move |after| History::between(Some(after), Some(until));
+        // The server names its oldest resourceVersion only in the text of the error.
+        let (mut gone, mut available) = (expired.read, expired.until);
+        while available - gone > 1 {
+            let middle = gone.midpoint(available);
+            let mut probe = range(middle);
+            self.next_in(&mut probe, &self.collection, handing).await?;
+            match probe {
+                History {
+                    is_expired: true, ..
+                } => gone = middle,
+                History {
+                    is_unavailable: true,
+                    ..
+                } => return Ok(()),
+                _ => available = middle,
+            }
+        }
+        let published = self.sink.published(&self.target, &self.collection);
+        let point = ResumePoint {
+            collection: self.collection.clone(),
+            checkpoint: Checkpoint {
+                commit: published.and_then(|it| it.commit),
+                ..Checkpoint::default()
+            },
+        };
+        let mut deletions = Deletions::new();
+        self.find_deletions(handing, &point, listed, range(available), &mut deletions)
+            .await?;
+        let memory = handing.session.memory();
+        deletions.retain(|id, (uid, ..)| memory.has_uid(id, uid.as_ref()) && vanished.remove(id));
+        self.deliver_deletions(handing, deletions).await
     }
 
     /// Delivers the deletions since the checkpoints of earlier watches.
@@ -148,6 +208,14 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     .await?;
             }
         }
+        self.deliver_deletions(handing, deletions).await?;
+        Ok(HistoryOutcome {
+            is_delivered: false,
+            gap: Gap::covering(gaps),
+        })
+    }
+
+    async fn deliver_deletions(&self, handing: &mut Delivering, deletions: Deletions) -> Flow {
         let mut deletions = Vec::from_iter(deletions.into_values());
         deletions
             .sort_by_key(|(_, delivery, _)| delivery.change.resource_version().parse::<u64>().ok());
@@ -160,10 +228,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         for (_, delivery, query) in deletions {
             self.deliver(handing, delivery, query).await?;
         }
-        Ok(HistoryOutcome {
-            is_delivered: false,
-            gap: Gap::covering(gaps),
-        })
+        Ok(())
     }
 
     /// Adds the deletions of objects that the snapshot lacks. Returns whether the whole range was available.
@@ -175,7 +240,11 @@ impl<A: CollectionApi> CollectionWatch<A> {
         mut history: History,
         deletions: &mut Deletions,
     ) -> Flow<bool> {
-        while let Some(event) = self.next_in(&mut history, handing).await? {
+        // Under a narrower selector than the checkpoint's, a relabel that was mirrored would look like a deletion.
+        while let Some(event) = self
+            .next_in(&mut history, &point.collection, handing)
+            .await?
+        {
             let query = self.query(&event).map(Query::recovered);
             let id = self.identity(&event).filter(|id| !listed.contains(id));
             let (Some(id), Some((mut value, is_deleted))) = (id, object_of(event)) else {
@@ -184,8 +253,9 @@ impl<A: CollectionApi> CollectionWatch<A> {
             let metadata = value.get_mut("metadata").and_then(Value::as_object_mut);
             let is_terminating =
                 metadata.is_some_and(|it| it.remove("deletionTimestamp").is_some());
-            let is_deletion =
-                (is_deleted || is_terminating) && selects(&point.collection, &id, &value);
+            let is_deletion = (is_deleted || is_terminating)
+                && selects(&point.collection, &id, &value)
+                && selects(&self.collection, &id, &value);
             match handing.session.classify(value) {
                 Classified::Wanted(object) if is_deletion => {
                     let uid = object.uid().cloned();
@@ -217,14 +287,15 @@ impl<A: CollectionApi> CollectionWatch<A> {
         Ok(!history.is_unavailable)
     }
 
-    /// Returns the next event of an object, or `None` at the end of the range or once it is unavailable.
+    /// Returns the next event of an object under the selector `of` a collection, or `None` at the end of the range or once it is unavailable.
     async fn next_in(
         &self,
         history: &mut History,
+        of: &Collection,
         handing: &mut Delivering,
     ) -> Flow<Option<WatchEvent>> {
         while history.read < history.until && !history.is_unavailable {
-            let ended = match self.next_of_stream(history, handing).await {
+            let ended = match self.next_of_stream(history, of, handing).await {
                 Ok(event) => {
                     let version = event.version().unwrap_or(history.read);
                     history.read = history.read.max(version);
@@ -244,7 +315,17 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     break;
                 }
                 (Ended::ApiError(error), _) if error.kind == ApiErrorKind::Expired => {
-                    history.is_unavailable = true;
+                    (history.is_unavailable, history.is_expired) = (true, true);
+                }
+                (
+                    Ended::ApiError(ApiError {
+                        retry_after: Some(delay),
+                        ..
+                    }),
+                    _,
+                ) if history.delayed < MAX_DELAY => {
+                    history.delayed += delay;
+                    self.wait(delay.min(MAX_DELAY)).await?;
                 }
                 (Ended::Closed | Ended::ApiError(_), _) => {
                     history.failures += 1;
@@ -260,13 +341,16 @@ impl<A: CollectionApi> CollectionWatch<A> {
     async fn next_of_stream(
         &self,
         history: &mut History,
+        of: &Collection,
         handing: &mut Delivering,
     ) -> Flow<WatchEvent> {
         let (stream, ..) = match &mut history.stream {
             Some(open) => open,
             closed @ None => {
                 self.metrics.recovered(Recovery::History);
-                let stream = self.answer(self.api.history(history.read)).await?;
+                let stream = self
+                    .answer(self.api.history(history.read, &of.selector))
+                    .await?;
                 closed.insert((stream, Instant::now(), history.read))
             }
         };

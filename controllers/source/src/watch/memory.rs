@@ -61,8 +61,13 @@ impl Memory {
 
     /// Returns whether some content of this UID was accepted last.
     pub(super) fn has_incarnation(&self, object: &DesiredObject) -> bool {
-        match self.0.get(object.id()) {
-            Some(Known::Present { uid, .. }) => uid.as_ref() == object.uid(),
+        self.has_uid(object.id(), object.uid())
+    }
+
+    /// Returns whether the object was last accepted with this UID.
+    pub(super) fn has_uid(&self, id: &ResourceId, wanted: Option<&Uid>) -> bool {
+        match self.0.get(id) {
+            Some(Known::Present { uid, .. }) => uid.as_ref() == wanted,
             Some(Known::RemovedObject { .. }) | None => false,
         }
     }

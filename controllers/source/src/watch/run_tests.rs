@@ -52,7 +52,12 @@ enum Answer {
 struct Script {
     answers: Arc<Mutex<VecDeque<Answer>>>,
     requests: Arc<Mutex<Vec<String>>>,
+    /// Answers the history requests that have no `Answer::History`.
+    cache: Arc<Mutex<Option<Cache>>>,
 }
+
+/// The oldest resourceVersion that a watch cache answers for, and its events.
+type Cache = (u64, Vec<WatchEvent>);
 
 impl Script {
     fn next(&self, request: String) -> Option<Answer> {
@@ -86,13 +91,31 @@ impl CollectionApi for Script {
         future::ready(answer).boxed()
     }
 
-    fn history(&self, after: u64) -> BoxFuture<'_, Result<EventStream, ApiError>> {
-        self.requests
+    fn history(
+        &self,
+        after: u64,
+        selector: &Selector,
+    ) -> BoxFuture<'_, Result<EventStream, ApiError>> {
+        self.requests.lock().unwrap().push(
+            format!("history {after} {}", selector.as_str())
+                .trim_end()
+                .to_owned(),
+        );
+        let mut answers = self.answers.lock().unwrap();
+        let cache = self
+            .cache
             .lock()
             .unwrap()
-            .push(format!("history {after}"));
-        let mut answers = self.answers.lock().unwrap();
-        let answer = match answers.pop_front_if(|it| matches!(it, Answer::History(_))) {
+            .clone()
+            .filter(|(oldest, _)| *oldest <= after);
+        let cached = cache.map(|(_, mut events)| {
+            events.retain(|event| event.version() > Some(after));
+            Answer::History(events)
+        });
+        let answer = match answers
+            .pop_front_if(|it| matches!(it, Answer::History(_)))
+            .or(cached)
+        {
             Some(Answer::History(events)) => {
                 let timeout =
                     stream::pending().take_until(tokio::time::sleep(Duration::from_secs(3)));
@@ -486,7 +509,8 @@ async fn an_expired_stream_is_replayed() {
             "replay",
             "history 2",
             "replay",
-            "history 7"
+            "history 7",
+            "history 8"
         ]
     );
     assert_eq!(bench.counted("watch_sessions_ended_total", "expired"), 2.0);

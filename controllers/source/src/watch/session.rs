@@ -207,6 +207,7 @@ impl Session {
             self.interrupted_at = Some(cursor);
         }
         self.deferred.clear();
+        self.receipt_is_out = false;
     }
 
     /// Goes back to where a replay interrupted the stream, so that the events between there and the snapshot can be

@@ -209,6 +209,12 @@ impl BranchState {
             });
         }
         if !writer.is_user() {
+            if let (Change::Upsert { .. }, Some(target)) =
+                (&delivery.change, self.targets.get_mut(&key.0))
+            {
+                target.forget_retained(now, std::slice::from_ref(&key.1));
+                self.gaps.resolve(&key.0, std::iter::once(&key.1));
+            }
             self.settle(Numbers::one(accepted.number), Settlement::Unneeded);
             return self.withhold(now, &key, &fields);
         }

@@ -200,3 +200,48 @@ async fn the_cursor_stays_behind_a_held_deletion_which_a_stop_waits_for() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn deletions_between_a_restart_of_the_server_and_the_reconnect_are_recovered() {
+    let mut bench = Bench::start([
+        Answer::Breaking(
+            vec![added("a", 1), added("b", 2), end(2)],
+            ApiError::unavailable("restarting"),
+        ),
+        Answer::Stream(vec![added("a", 702), end(1000)]),
+    ]);
+    *bench.api.cache.lock().unwrap() = Some((700, vec![deleted("b", 701), modified("a", 702)]));
+    assert_eq!(bench.told().await, "snapshot [a b] at 2");
+    assert_eq!(bench.told().await, "recovered DELETE b");
+    assert_eq!(bench.told().await, "snapshot [a] at 1000");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_inherited_checkpoint_is_read_under_its_own_selector() {
+    let mut point = from(10);
+    point.collection.selector = serde_json::from_value(json!("tier=a")).unwrap();
+    let mut bench = Bench::resumed(
+        [Answer::Stream(vec![end(20)]), Answer::History(Vec::new())],
+        None,
+        vec![point],
+    );
+    bench.delivered().await;
+    assert_eq!(bench.api.requests(), ["replay", "history 10 tier=a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resync_during_the_first_read_of_history_starts_it_again() {
+    let listed = || Answer::Stream(vec![end(20)]);
+    let answers = [
+        listed(),
+        Answer::History(Vec::new()),
+        listed(),
+        Answer::History(vec![deleted("gone", 20)]),
+    ];
+    let mut bench = Bench::resumed(answers, None, vec![from(10)]);
+    bench.resync.notify_one();
+    assert_eq!(
+        bench.delivered().await,
+        ["recovered DELETE gone", "snapshot [] at 20"]
+    );
+}
