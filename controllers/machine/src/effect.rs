@@ -109,6 +109,14 @@ pub enum Occurrence {
         /// Why, and what to do.
         refusal: Refusal,
     },
+    /// Some or all of the previous writer's journal cannot be read.
+    JournalLost {
+        branch: GitBranchKey,
+        /// Its UID.
+        uid: Uid,
+        /// What was lost, and why.
+        cause: String,
+    },
     /// A `GitBranch` was removed with accepted changes that were neither published nor refused.
     GivenUp {
         branch: GitBranchKey,

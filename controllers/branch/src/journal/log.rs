@@ -71,6 +71,11 @@ impl Log {
         })))
     }
 
+    /// Returns the UID of the `GitBranch`.
+    pub fn branch_uid(&self) -> model::Uid {
+        self.state().owner.uid.clone()
+    }
+
     /// Records an entry. Returns `false` for a change that cannot be stored until there is a key.
     pub fn record(&self, entry: Entry<'_>) -> bool {
         let mut state = self.state();

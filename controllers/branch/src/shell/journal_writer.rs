@@ -19,6 +19,8 @@ use crate::metrics::BranchMetrics;
 /// The longest time between two flushes, in milliseconds. It retries a failed store, and lets an idle writer notice one
 /// that has lost records or gone back in time.
 const FLUSH_INTERVAL: Millis = 5_000;
+/// Time limit for the last flush, in milliseconds. Nothing is watched meanwhile.
+const CLOSE_TIMEOUT: Millis = 3_000;
 /// Capacity of the queue of push records. The single Git job waits for each one.
 const NOTES: usize = 4;
 
@@ -262,6 +264,7 @@ impl JournalWriter {
 
     /// Flushes a last time, so that the next writer finds neither settled writes nor a store that went back in time.
     pub(super) async fn close(mut self, clock: &dyn Clock) {
+        let limit = clock.now().monotonic.saturating_add(CLOSE_TIMEOUT);
         // A job that is already running may have missed the last entries.
         for _ in 0..=usize::from(self.job.is_some()) {
             self.start_flush();
@@ -270,7 +273,7 @@ impl JournalWriter {
             }
             let (journal, result) = tokio::select! { biased;
                 flushed = flushed(&mut self.job) => flushed,
-                () = super::sleep_until(Some(self.deadline), clock) => return,
+                () = super::sleep_until(Some(self.deadline.min(limit)), clock) => return,
             };
             (self.job, self.journal) = (None, Some(journal));
             self.finish(result);
@@ -290,7 +293,8 @@ impl JournalWriter {
         None
     }
 
-    fn start_flush(&mut self) {
+    /// Starts a flush unless one is running.
+    pub(super) fn start_flush(&mut self) {
         let Some(mut journal) = self.journal.take() else {
             return;
         };

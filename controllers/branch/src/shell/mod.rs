@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use board::{BranchView, IntakeState, Publisher, Reader};
+use board::{BranchView, DrainState, IntakeState, Publisher, Reader};
 use machine::save::{AcceptedSave, SaveStatuses};
 use model::{Millis, Now, Sensitivity};
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
@@ -260,6 +260,15 @@ impl BranchActor {
                 envelope = self.inbox.recv(), if self.takes_in => self.receive(envelope),
             }
         };
+        if let Ok((journal, recovered)) = &read
+            && let Some(loss) = recovered.losses.first()
+        {
+            self.announce(Occurrence::JournalLost {
+                branch: self.state.identity().key.clone(),
+                uid: journal.log().branch_uid(),
+                cause: loss.clone(),
+            });
+        }
         let recovered = self.journal_writer.take_read(read).await;
         Some(recovered.unwrap_or(Event::Deadline))
     }
@@ -392,6 +401,10 @@ impl BranchActor {
     fn publish(&self) {
         let mut view = self.state.view();
         view.journal = self.journal_writer.state().clone();
+        // The process may exit on `Retrying` with a healthy journal, so that waits for the running flush to prove it.
+        if view.drain == Some(DrainState::Retrying) && self.journal_writer.is_busy() {
+            view.drain = Some(DrainState::Publishing);
+        }
         self.publisher.set(view);
         self.saves.set(self.state.save_statuses());
     }
@@ -455,6 +468,8 @@ impl BranchActor {
                 if let Some(cycle_error) = &outcome.cycle_error {
                     let branch = &self.state.identity().key;
                     tracing::warn!(%branch, kind = ?cycle_error.kind, "cannot publish: {}", cycle_error.message);
+                    // The journal is now the only copy, and may have failed since its last flush.
+                    self.journal_writer.start_flush();
                 }
                 Event::CycleDone(Box::new(outcome))
             }
@@ -505,6 +520,8 @@ impl BranchActor {
             }
             // Reported by the code that removes the journal, when no writer exists.
             Occurrence::GivenUp { .. } => {}
+            // The journal writer logs each loss.
+            Occurrence::JournalLost { .. } => {}
         }
         if self.occurrences.try_send(occurrence).is_err() {
             self.metrics.note_dropped_announcement();

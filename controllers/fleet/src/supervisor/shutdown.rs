@@ -97,11 +97,13 @@ impl Fleet {
         }
         let budget_end = started.unwrap_or_else(Instant::now) + self.settings.shutdown_budget;
         let deadline = budget_end.min(Instant::now() + FINAL_PUSH_TIMEOUT);
-        if timeout_at(deadline, self.all_ended()).await.is_ok() {
+        let has_ended = timeout_at(deadline, self.all_ended()).await.is_ok();
+        // A writer that has ended may have left a poll running.
+        self.calls.cancel();
+        if has_ended {
             return;
         }
         tracing::warn!("shutdown timed out; aborting open Git sessions");
-        self.calls.cancel();
         if timeout(EXIT_TIMEOUT, self.all_ended()).await.is_err() {
             tracing::warn!("exiting with actors still running");
         }

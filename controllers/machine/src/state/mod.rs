@@ -235,6 +235,7 @@ impl BranchState {
             cycle,
             self.give_up_at(),
             waiting,
+            self.applies_resume_at(),
             self.saves.next_deadline(),
             self.applies.next_deadline(),
         ]

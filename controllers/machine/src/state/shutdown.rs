@@ -17,6 +17,9 @@ pub const FINAL_PUSH_TIMEOUT: Millis = 30_000;
 /// Number of failed attempts that end the final push, and a drain that the host refuses.
 const MAX_ATTEMPTS: u32 = 4;
 
+/// How long a drain starts no apply. Most end sooner; one that waits for another branch's host must not stop deployments.
+const APPLY_PAUSE: Millis = 10_000;
+
 /// State of the drain.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Drain {
@@ -24,6 +27,7 @@ pub(super) struct Drain {
     mark: WriteId,
     /// The monotonic end of the budget.
     give_up_at: Millis,
+    applies_resume_at: Millis,
     failures: u32,
 }
 
@@ -39,13 +43,14 @@ pub(super) struct Stopping {
 
 impl BranchState {
     pub(super) fn begin_drain(&mut self, now: Now) {
-        if self.is_winding_down() {
+        if self.drain.is_some() || self.stopping.is_some() {
             return;
         }
         self.close_window(now);
         self.drain = Some(Drain {
             mark: self.next_id,
             give_up_at: now.monotonic.saturating_add(self.settings.cycle_budget),
+            applies_resume_at: now.monotonic.saturating_add(APPLY_PAUSE),
             failures: 0,
         });
         self.try_at_once(now);
@@ -76,9 +81,14 @@ impl BranchState {
         self.try_at_once(now);
     }
 
-    /// Returns whether the writer is draining or stopping.
+    /// Returns whether the writer is about to end, so that no apply may start.
     pub(super) fn is_winding_down(&self) -> bool {
-        self.drain.is_some() || self.stopping.is_some()
+        self.applies_resume_at().is_some() || self.stopping.is_some()
+    }
+
+    /// Returns the end of the drain's pause of applies, while that lies ahead.
+    pub(super) fn applies_resume_at(&self) -> Option<Millis> {
+        Some(self.drain?.applies_resume_at).filter(|at| *at > self.applies.now.monotonic)
     }
 
     /// Counts a failed attempt, and returns the number of failures in the current step if the process is stopping.
@@ -146,10 +156,12 @@ impl BranchState {
         let Some(stopping) = self.stopping else {
             return;
         };
-        if self.cycle == CycleState::Runs || self.stopped {
+        let unpublished = self.unpublished_writes();
+        // A poll of a host that hangs must not keep the next process waiting.
+        let is_needed = stopping.is_retiring || unpublished + self.applies.parked_count(None) > 0;
+        if (self.cycle == CycleState::Runs && is_needed) || self.stopped {
             return;
         }
-        let unpublished = self.unpublished_writes();
         let out_of_time = self.give_up_at().is_some_and(|at| at <= now.monotonic);
         let retry_at = self.retry.as_ref().map(|retry| retry.retry_at.monotonic);
         let is_hopeless = stopping.failures >= MAX_ATTEMPTS
@@ -170,6 +182,8 @@ impl BranchState {
 fn is_transient(retry: &RetryClock) -> bool {
     matches!(
         retry.cycle_error,
-        PublicationErrorKind::Unreachable | PublicationErrorKind::Contended
+        PublicationErrorKind::Unreachable
+            | PublicationErrorKind::Contended
+            | PublicationErrorKind::NotLeader
     )
 }

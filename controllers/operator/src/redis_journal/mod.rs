@@ -21,12 +21,16 @@ const TTL_SECONDS: u64 = 7 * 86_400;
 const MAX_IDLE_CONNECTIONS: usize = 8;
 
 /// Arguments: the expected token, the new one, whether to replace, the TTL, then pairs of a name and a record. An empty
-/// record removes. The new token is accepted too, so that an update can be sent again.
+/// record removes. The new token is accepted too, so that an update can be sent again. `HSET` comes first because Redis
+/// checks `maxmemory` only for the first write of a script.
 const UPDATE: &str = "
 local writer = redis.call('HGET', KEYS[1], 'writer') or ''
 if writer ~= ARGV[1] and writer ~= ARGV[2] then return 0 end
-if ARGV[3] == '1' then redis.call('DEL', KEYS[1]) end
 redis.call('HSET', KEYS[1], 'writer', ARGV[2])
+if ARGV[3] == '1' then
+  redis.call('DEL', KEYS[1])
+  redis.call('HSET', KEYS[1], 'writer', ARGV[2])
+end
 for i = 5, #ARGV, 2 do
   if ARGV[i + 1] == '' then redis.call('HDEL', KEYS[1], ARGV[i])
   else redis.call('HSET', KEYS[1], ARGV[i], ARGV[i + 1]) end

@@ -134,6 +134,12 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 message: format!("{object}{refusal}{hint}"),
             }
         }
+        Occurrence::JournalLost { cause, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: "JournalNotRecovered".to_owned(),
+            message: format!("the previous process's journal was not fully recovered: {cause}"),
+        },
         Occurrence::GivenUp { count, .. } => PendingEvent {
             about,
             warning: true,

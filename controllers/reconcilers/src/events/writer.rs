@@ -93,7 +93,8 @@ impl EventWriter {
             | Occurrence::Overwritten { target, .. }
             | Occurrence::Unobserved { target, .. }
             | Occurrence::Refused { target, .. } => target,
-            Occurrence::GivenUp { branch, uid, .. } => {
+            Occurrence::GivenUp { branch, uid, .. }
+            | Occurrence::JournalLost { branch, uid, .. } => {
                 return Some(occurrence_event(occurrence, branch_reference(branch, uid)));
             }
         };

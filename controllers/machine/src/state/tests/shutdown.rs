@@ -91,3 +91,21 @@ fn the_final_push_has_four_attempts() {
         assert_eq!(world.stopped, Some(unpublished), "{failures} failures");
     }
 }
+
+#[test]
+fn a_stop_does_not_wait_for_a_poll() {
+    let mut world = World::settled();
+    world.send(BranchMessage::Refresh);
+    assert!(world.running.is_some());
+    world.feed(Event::ShutDown);
+    assert_eq!(world.stopped, Some(0));
+}
+
+#[test]
+fn a_long_drain_pauses_applies_only_at_first() {
+    let mut world = draining();
+    world.end_cycle(End::Works);
+    assert!(world.state.is_winding_down());
+    world.pass(10_000);
+    assert!(!world.state.is_winding_down());
+}
