@@ -295,7 +295,7 @@ impl Server {
         }
     }
 
-    /// Turns "no edit was found" into a failure while a watch of the target cannot see edits.
+    /// Turns "nothing to commit" into a failure while a watch of the target cannot see edits.
     async fn unless_edits_are_unseen(
         &self,
         mut outcome: SaveOutcome,
@@ -304,7 +304,8 @@ impl Server {
         if matches!(
             outcome.result,
             SaveResult::NoWindow | SaveResult::WindowMismatch
-        ) && let Some(collection) = self.context.fleet.interrupted_watch(target).await
+        ) && outcome.commit.is_none()
+            && let Some(collection) = self.context.fleet.interrupted_watch(target).await
         {
             outcome.result = SaveResult::Failed(format!(
                 "no edit was found, but the watch on {collection} is not running; check the GitTarget's conditions and create a new request"
