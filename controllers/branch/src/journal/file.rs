@@ -54,7 +54,8 @@ impl FileStore {
     /// Acquires the lock, again if its file was removed: another process may hold the one in a new directory.
     fn lock(&mut self, acquire: fn(&File) -> Result<(), TryLockError>) -> Result<(), JournalError> {
         while !self.lock.as_ref().is_some_and(is_linked) {
-            self.lock = None;
+            // Held until the new one is, or a process that waits for it could take the new one first.
+            let _removed = self.lock.take();
             let mut directory = fs::DirBuilder::new();
             let created = directory
                 .recursive(true)
