@@ -37,7 +37,7 @@ pub struct Reading {
     pub inventory: Option<Arc<Inventory>>,
     /// Whether its last apply failed before it pruned, so that the inventory may lack new objects.
     pub is_incomplete: bool,
-    /// Whether it has applied nothing yet, so that objects with its mark are those of a predecessor of the same name.
+    /// Whether it has applied nothing from its path yet, so that objects with its mark are from a predecessor or another path.
     pub is_new: bool,
     /// Whether its spec or a kustomization outside of the folder may drop fields that the folder has.
     pub may_drop_fields: bool,

@@ -191,13 +191,18 @@ pub(super) fn argocd_reading(application: &Value, index: Option<usize>) -> Readi
     );
     let spec = &application["spec"];
     let source = index.map_or(&spec["source"], |index| &spec["sources"][index]);
-    let is_matched = status["sync"]["status"] == "Synced" || (is_whole && synced == compared);
+    let result = &state["syncResult"];
+    let synced_source = index.map_or(&result["source"], |index| &result["sources"][index]);
+    // The comparison then lists objects that it has not created yet.
+    let has_moved = synced_source.is_object() && synced_source["path"] != source["path"];
+    let is_matched =
+        status["sync"]["status"] == "Synced" || (is_whole && synced == compared && !has_moved);
     Reading {
         is_running: argocd::is_busy(application),
         is_stopped: hold::is_stopped(ApplierKind::ArgoCd, application),
         force: argocd::is_forced(application),
         applied: compared.filter(|_| is_matched),
-        is_new: commits.is_empty() && !is_matched,
+        is_new: (commits.is_empty() || has_moved) && !is_matched,
         may_drop_fields: has_any(spec, &["ignoreDifferences"])
             || has_any(source, &["plugin", "helm"])
             || has_any(&source["kustomize"], &["patches", "components"]),
@@ -294,6 +299,19 @@ mod tests {
             argocd_reading(&application, Some(1)).applied,
             Some(commit("b"))
         );
+    }
+
+    #[test]
+    fn an_application_whose_last_sync_had_another_path_has_applied_nothing() {
+        let of = |path: &str| {
+            let result = json!({"revision": commit("a"), "source": {"path": path}});
+            let application = json!({"spec": {"source": {"path": "apps"}}, "status": {
+                "sync": {"status": "OutOfSync", "revision": commit("a")},
+                "operationState": {"phase": "Succeeded", "syncResult": result},
+            }});
+            argocd_reading(&application, None).is_new
+        };
+        assert_eq!(["apps", "other"].map(of), [false, true]);
     }
 
     #[test]

@@ -94,21 +94,25 @@ impl Cycle<'_> {
         Ok(Some((intent, findings)))
     }
 
-    /// Sweeps only what an applier has, outside of namespaces that are being deleted.
+    /// Sweeps only what an applier has and the cluster still lacks, outside of namespaces that are being deleted.
     fn limit_sweep(&self, reduction: &mut Reduction<'_>, snapshot: &Snapshot, base: &SnapshotBase) {
-        let mut known = BTreeMap::new();
-        let mut is_active = |namespace: &Namespace| {
-            *known.entry(namespace.clone()).or_insert_with(|| {
-                !self
-                    .git
-                    .catalogs
-                    .is_terminating(&snapshot.target, namespace)
-            })
+        let (catalogs, target, served) = (&self.git.catalogs, &snapshot.target, &snapshot.served);
+        // The inventories were read after the snapshot, so they can have objects that were created since.
+        let read_live = |namespace: Option<&Namespace>| {
+            if namespace.is_some_and(|it| catalogs.is_terminating(target, it)) {
+                return None;
+            }
+            let objects = catalogs.list(target, served, namespace, None).ok()?;
+            Some(objects.iter().map(|it| it.id().clone()).collect())
         };
+        let mut live: BTreeMap<_, Option<BTreeSet<_>>> = BTreeMap::new();
         reduction.limit_sweep(|id| {
             let mut inventories = base.inventories.iter();
-            inventories.any(|it| it.contains(id, &snapshot.served.kind))
-                && id.namespace.as_ref().is_none_or(&mut is_active)
+            inventories.any(|it| it.contains(id, &served.kind))
+                && (live.entry(id.namespace.clone()))
+                    .or_insert_with(|| read_live(id.namespace.as_ref()))
+                    .as_ref()
+                    .is_some_and(|live| !live.contains(id))
         });
     }
 

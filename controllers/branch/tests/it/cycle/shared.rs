@@ -67,7 +67,7 @@ fn publish_snapshot(scene: &mut Scene, objects: Vec<DesiredObject>, base: Option
         base: Some(SnapshotBase {
             commit: base,
             inventories: vec![Arc::new(
-                ["deleted", "restored", "new"]
+                ["deleted", "restored", "new", "late"]
                     .map(|name| Inventory::entry("", "ConfigMap", "team-a", name))
                     .into_iter()
                     .collect(),
@@ -111,6 +111,8 @@ fn a_snapshot_writes_users_edits_and_keeps_commits_that_were_applied_or_not() {
     let path = |name: &str| format!("apps/{name}.yaml");
     let base = scene.server(|server| {
         server.commit(&path("deleted"), &document("deleted", "1", ""));
+        // The applier creates it after the snapshot.
+        server.commit(&path("late"), &document("late", "1", ""));
         let base = server.commit(&path("restored"), &document("restored", "1", ""));
         server.remove(&path("restored"));
         server.commit(&path("restored"), &document("restored", "1", ""));
@@ -127,8 +129,8 @@ fn a_snapshot_writes_users_edits_and_keeps_commits_that_were_applied_or_not() {
     assert!(x.contains("value: \"3\"") && x.contains("mine: a"), "{x}");
     let exists = |name| scene.server(|server| server.has_file(&path(name)));
     assert_eq!(
-        ["deleted", "restored", "new"].map(exists),
-        [false, true, true]
+        ["deleted", "restored", "new", "late"].map(exists),
+        [false, true, true, true]
     );
 }
 

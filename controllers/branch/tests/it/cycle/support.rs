@@ -239,11 +239,27 @@ impl Remote for Line {
     }
 }
 
+/// Knows no types. Its cluster has one object, the ConfigMap `late`.
 pub(crate) struct NoCatalog;
 
 impl Catalogs for NoCatalog {
     fn of(&self, _: &TargetKey) -> Arc<TypeCatalog> {
         Arc::default()
+    }
+
+    fn list(
+        &self,
+        _: &TargetKey,
+        served: &ServedType,
+        _: Option<&Namespace>,
+        name: Option<&str>,
+    ) -> Result<Vec<model::DesiredObject>, String> {
+        Ok(match upsert("late", "1") {
+            Change::Upsert { object, .. } if **object.served() == *served && name.is_none() => {
+                vec![Arc::unwrap_or_clone(object)]
+            }
+            _ => Vec::new(),
+        })
     }
 }
 

@@ -78,7 +78,7 @@ fn assert_documents_stay(suite: &'static Suite, leave: impl Fn(&Folder), resume:
     leave();
     folder.wait_warning("RemovalWithheld", &[]);
     folder.assert_no_commits();
-    suite.stage().stop_operator().unwrap();
+    suite.stage().kill_operator();
     start_operator();
 
     resume(&folder);
@@ -86,7 +86,8 @@ fn assert_documents_stay(suite: &'static Suite, leave: impl Fn(&Folder), resume:
         folder.wait(format!("{path} to return"), || suite.client.get(path));
     }
     folder.assert_no_commits();
-    suite.stage().kill_operator();
+    // A killed operator leaves its APIService unavailable, which holds up the deletion of namespaces.
+    suite.stage().stop_operator().unwrap();
     leave();
     start_operator();
 }
