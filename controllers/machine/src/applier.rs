@@ -219,6 +219,9 @@ pub struct SharedFolder {
     pub applied: Vec<CommitId>,
     /// Those before, newest first. A waiting edit may have replaced one of their values.
     pub earlier: Vec<CommitId>,
+    /// The base commit when no edit was last waiting. Any commit since may have been applied before a waiting edit.
+    #[serde(default)]
+    pub backlog_base: Option<CommitId>,
     pub leftovers: Vec<Leftover>,
     /// Edited fields that are refused because Git does not supply them or their object.
     pub refused_fields: Vec<Leftover>,

@@ -19,6 +19,8 @@ use crate::state::Draft;
 
 /// How many commits are read if none is known to be applied.
 const RECENT_COMMITS: usize = 50;
+/// How many of the commits since a known one are read.
+const MAX_READ: usize = 250;
 
 /// The refused objects that an earlier commit may clear.
 type Refused = BTreeMap<ResourceId, DesiredObject>;
@@ -145,15 +147,20 @@ impl Cycle<'_> {
         &mut self,
         folder: &SharedFolder,
     ) -> Result<Vec<model::CommitId>, CycleError> {
-        let mut commits = match (folder.applied.first(), self.tip()) {
-            (Some(base), _) => self.commits_since(base)?,
-            (None, Some(tip)) => {
-                self.search_history(&tip, None, |it| it.commits.len() >= RECENT_COMMITS)?
-                    .commits
+        let mut commits = Vec::new();
+        for base in folder.backlog_base.iter().chain(folder.applied.first()) {
+            // There are none after a base that a forced push has removed.
+            if commits.is_empty() {
+                commits = self.commits_since(base)?;
             }
-            (None, None) => Vec::new(),
-        };
-        commits.truncate(RECENT_COMMITS);
+        }
+        if let Some(tip) = self.tip().filter(|_| folder.applied.is_empty()) {
+            let history = self.search_history(&tip, None, |it| it.commits.len() >= RECENT_COMMITS);
+            commits = history?.commits;
+            commits.truncate(RECENT_COMMITS);
+        }
+        commits.truncate(MAX_READ);
+        commits.extend(folder.backlog_base.clone());
         Ok(commits)
     }
 }

@@ -223,3 +223,18 @@ fn an_applied_object_gets_back_only_a_document_that_the_applied_commit_has() {
     assert_eq!(edit_value(&mut scene, ["1", "2"], &applied), None);
     assert!(scene.server(|server| server.has_file(X)));
 }
+
+#[test]
+fn an_edit_that_waited_may_replace_a_value_of_any_commit_since() {
+    let mut scene = Scene::with_document();
+    let [base, _, applied] = ["1", "2", "3"]
+        .map(|value| scene.server(|server| server.commit(X, &document("x", value, ""))));
+    let folder = SharedFolder {
+        applied: vec![applied],
+        backlog_base: Some(base),
+        ..SharedFolder::default()
+    };
+    for old in ["1", "2"] {
+        assert_eq!(edit_value(&mut scene, [old, "4"], &folder), None);
+    }
+}

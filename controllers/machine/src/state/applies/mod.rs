@@ -97,6 +97,8 @@ struct Applier {
     applied: Option<AppliedRevision>,
     /// The last commit that the cluster is known to have matched.
     base: Option<CommitId>,
+    /// Without a claim, the base when no edit was last waiting to be published.
+    backlog_base: Option<CommitId>,
     /// Whether the cluster may be behind for a cause that no reason names: a start, or somebody else's operation.
     is_unverified: bool,
     /// Until when the watch may still report that the last apply overwrote an edit. The base stays meanwhile.

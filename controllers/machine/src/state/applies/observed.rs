@@ -465,6 +465,7 @@ impl BranchState {
             .or(drafts)
             .unwrap_or(self.next_id);
         let tip = self.tip().cloned();
+        let is_idle = self.window.is_none() && self.drafts.is_empty() && self.pending.is_empty();
         for applier in self.applies.unclaimed.values_mut() {
             applier.forget_edits_before(unpublished);
             // Without an applier whose commits are known, the cluster matches the tip once a snapshot has been written.
@@ -474,6 +475,9 @@ impl BranchState {
                 .filter_map(|key| self.targets.get(key));
             if applier.base.is_none() && targets.any(|target| !target.collections.is_empty()) {
                 (applier.base, applier.is_base_assumed) = (tip.clone(), true);
+            }
+            if (is_idle && applier.parked.is_empty()) || applier.backlog_base.is_none() {
+                applier.backlog_base.clone_from(&applier.base);
             }
             applier.is_unverified &= tip.is_none() || applier.base != tip;
             applier.follow_applied(now, &self.applies.tips, &self.targets);

@@ -94,6 +94,7 @@ impl BranchState {
                     .filter(|commit| known.insert(*commit))
                     .cloned()
                     .collect(),
+                backlog_base: applier.backlog_base.clone(),
                 leftovers: applier.leftovers.iter().cloned().collect(),
                 refused_fields: observed
                     .flat_map(|it| it.refused_fields.iter().cloned())

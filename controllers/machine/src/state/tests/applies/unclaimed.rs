@@ -237,3 +237,19 @@ proptest! {
         prop_assert_eq!(world.shared_view().base_commit, Some(git::id(rest)));
     }
 }
+
+#[test]
+fn a_waiting_edit_keeps_the_base_that_it_was_made_on() {
+    let mut world = world();
+    reconcile(&mut world);
+    let first = git::id(world.git.tip());
+    world.refuses_pushes = true;
+    world.cluster.edit("app", "image", Some("2".to_owned()));
+    world.watch_all();
+    world.git.push("other", Some(&data(&[("image", "3")])));
+    world.artifact = world.git.tip();
+    reconcile(&mut world);
+    let folder = world.state.shared_folders().pop_first().unwrap().1;
+    assert!(folder.applied.contains(&git::id(world.git.tip())));
+    assert_eq!(folder.backlog_base, Some(first));
+}
