@@ -47,6 +47,9 @@ pub struct DesiredObject {
     pub(crate) withheld: Vec<WithheldField>,
     #[serde(default)]
     pub(crate) filled: Vec<FilledField>,
+    /// The keys of the annotations that were taken out because they repeat a sensitive value.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) revealing_annotations: Vec<String>,
     pub(crate) applier: Option<ApplierOwner>,
     pub(crate) digest: ObjectDigest,
     pub(crate) content_digest: ObjectDigest,
@@ -250,6 +253,12 @@ impl DesiredObject {
         &self.filled
     }
 
+    /// Returns the keys of the annotations that were taken out because they repeat a sensitive value. A key that
+    /// repeats one itself is empty.
+    pub fn revealing_annotations(&self) -> &[String] {
+        &self.revealing_annotations
+    }
+
     /// Returns the applier that the object says it belongs to.
     pub fn applier(&self) -> Option<&ApplierOwner> {
         self.applier.as_ref()
@@ -327,6 +336,17 @@ impl DesiredObject {
         if !self.is_sensitive() && sensitivity.is_sensitive(&self.served.type_id) {
             Arc::make_mut(&mut self.served).sensitive = true;
         }
+        if !self.is_sensitive() {
+            return;
+        }
+        // It may have been stored before its type was sensitive, or by a release that kept such annotations.
+        let mut value = self.value();
+        let revealing = crate::sanitize::copies::take_out(&self.served, &mut value);
+        if !revealing.is_empty() {
+            self.revealing_annotations.extend(revealing);
+            self.content = text_of(&value);
+            *self = self.clone().finish();
+        }
     }
 
     /// Returns a copy without content, for records that must hold no data of an object. Identity and size
@@ -362,6 +382,10 @@ impl DesiredObject {
             hasher.update(filled.path.join("\u{0}").as_bytes());
             let by_autoscaler = matches!(filled.by, Filler::Autoscaler { .. });
             hasher.update([u8::from(by_autoscaler)]);
+        }
+        for key in &self.revealing_annotations {
+            hasher.update(key.as_bytes());
+            hasher.update([0]);
         }
         self.digest = ObjectDigest::of(hasher);
         self.size = self.content.len();

@@ -59,6 +59,8 @@ vocabulary!(
         SuppliedByApplier = "SuppliedByApplier",
         /// A write to a shared folder would add a `${…}` that the applier substitutes.
         NewSubstitutionToken = "NewSubstitutionToken",
+        /// An annotation of a sensitive object repeats one of its values, and is not written.
+        SecretInAnnotation = "SecretInAnnotation",
         /// The kind is not known.
         UnknownType = "UnknownType",
         /// A placement leaves the folder or is no legal path.

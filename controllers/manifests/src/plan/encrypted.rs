@@ -7,10 +7,11 @@ use base64::prelude::BASE64_STANDARD;
 use model::{DesiredObject, FileTree, Location, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
+use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::Addition;
 use super::encrypt::{self, Encrypted, Held};
 use super::omission::Omission;
-use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, FileEdit};
+use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, FileEdit, Outcome};
 use super::planner::{Planner, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
@@ -312,6 +313,25 @@ impl Planner<'_, '_> {
             content: FileContent::Plain(text.into_bytes()),
             held_secret: false,
         }))
+    }
+}
+
+/// Adds a refusal for each mirrored object that has annotations which are not written because they repeat a value.
+pub(super) fn report_annotations(outcome: &mut Outcome, changes: &DesiredChanges) {
+    for one in &outcome.decisions {
+        if let Some(DesiredChange::Upsert(object)) = changes.get(&one.id)
+            && !object.revealing_annotations().is_empty()
+            && !matches!(
+                one.decision,
+                Decision::Refused(_) | Decision::LeftOut { .. }
+            )
+        {
+            let refusal = || refuse::revealing_annotations(object);
+            outcome
+                .partly_refused
+                .entry(one.id.clone())
+                .or_insert_with(refusal);
+        }
     }
 }
 

@@ -156,6 +156,7 @@ pub fn plan(
     }
     generations.complete(&mut outcome);
     supplied.complete(&mut outcome, mode);
+    encrypted::report_annotations(&mut outcome, &desired_changes);
     Ok(outcome)
 }
 

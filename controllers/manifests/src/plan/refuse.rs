@@ -150,12 +150,7 @@ pub(crate) fn applied_elsewhere(object: &DesiredObject, owner: &ApplierOwner) ->
 
 /// A user changed fields whose values the applier does not take from the folder.
 pub(crate) fn supplied(id: &ResourceId, at: Option<Location>, fields: &[String]) -> Refusal {
-    /// The most fields that the message lists.
-    const MAX_NAMED: usize = 5;
-    let mut names = fields[..fields.len().min(MAX_NAMED)].join(", ");
-    if fields.len() > MAX_NAMED {
-        names = format!("{names} and {} more", fields.len() - MAX_NAMED);
-    }
+    let names = listed(fields);
     Refusal {
         code: RefusalCode::SuppliedByApplier,
         issue: None,
@@ -170,6 +165,38 @@ pub(crate) fn supplied(id: &ResourceId, at: Option<Location>, fields: &[String])
             "the change of {names} of {id} is not written, because the applier does not take that part of the object from the folder"
         ),
         remedy: "change what supplies it, such as the applier's images, patches or substitution variables, or undo the change in the cluster".to_owned(),
+    }
+}
+
+/// Annotations of a sensitive object repeat its values. The rest of the object is written.
+pub(crate) fn revealing_annotations(object: &DesiredObject) -> Refusal {
+    let name = |key: &String| match key.is_empty() {
+        true => "(name withheld)".to_owned(),
+        false => key.clone(),
+    };
+    let keys: Vec<_> = object.revealing_annotations().iter().map(name).collect();
+    let (id, keys) = (object.id(), listed(&keys));
+    Refusal {
+        code: RefusalCode::SecretInAnnotation,
+        issue: None,
+        scope: RefusalScope::Object,
+        object: Some(id.clone()),
+        at: None,
+        actor: Actor::Author,
+        message: format!(
+            "{id} is written without the annotation {keys}, which would show a value of the object unencrypted"
+        ),
+        remedy: "remove the annotation or the value in it; if the document in Git already has it, remove it there and rotate the value".to_owned(),
+    }
+}
+
+fn listed(names: &[String]) -> String {
+    /// The most names that a message lists.
+    const MAX_NAMED: usize = 5;
+    let listed = names[..names.len().min(MAX_NAMED)].join(", ");
+    match names.len().saturating_sub(MAX_NAMED) {
+        0 => listed,
+        more => format!("{listed} and {more} more"),
     }
 }
 

@@ -48,7 +48,7 @@ pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Def
 }
 
 /// Copies the metadata of a plaintext document to its encrypted replacement, except the namespace, which depends on the
-/// new path, and the last-applied annotation, which would contain the secret in plaintext.
+/// new path, and the annotations that would contain the secret in plaintext.
 pub(super) fn inherit_metadata(
     value: &mut Map<String, Value>,
     plain: &Value,
@@ -60,7 +60,10 @@ pub(super) fn inherit_metadata(
     };
     kept.remove("namespace");
     if let Some(Value::Object(annotations)) = kept.get_mut("annotations") {
-        annotations.retain(|key, _| !LAST_APPLIED_ANNOTATIONS.contains(&key.as_str()));
+        annotations.retain(|key, _| {
+            !LAST_APPLIED_ANNOTATIONS.contains(&key.as_str())
+                && !object.revealing_annotations().contains(key)
+        });
         if annotations.is_empty() {
             kept.remove("annotations");
         }

@@ -76,6 +76,9 @@ pub(super) fn wanted_whole(
         copy(document, &mut value, &["metadata", "namespace"]);
     }
     keep_server_owned(document, &mut value);
+    for key in desired.revealing_annotations() {
+        copy(document, &mut value, &["metadata", "annotations", key]);
+    }
     if value
         .as_object()
         .is_some_and(|fields| is_aggregated_role(desired.served(), fields))

@@ -92,8 +92,10 @@ pub(super) fn clean(value: &mut Map<String, Value>, withheld: &mut Vec<WithheldF
             value: finalizers,
         });
     }
-    strip(metadata, "labels", is_bookkeeping_label);
-    strip(metadata, "annotations", is_bookkeeping_annotation);
+    strip(metadata, "labels", |key, _| is_bookkeeping_label(key));
+    strip(metadata, "annotations", |key, _| {
+        is_bookkeeping_annotation(key)
+    });
     for (key, below) in value {
         if key != "metadata" {
             clean_templates(below);
@@ -124,12 +126,16 @@ fn clean_templates(value: &mut Value) {
     }
 }
 
-/// Removes the matching keys, and the map itself once it is empty.
-fn strip(metadata: &mut Map<String, Value>, map: &str, matches: fn(&str) -> bool) {
+/// Removes the matching entries, and the map itself once it is empty.
+pub(super) fn strip(
+    metadata: &mut Map<String, Value>,
+    map: &str,
+    mut matches: impl FnMut(&str, &Value) -> bool,
+) {
     let empty = match metadata.get_mut(map) {
         None => false,
         Some(Value::Object(entries)) => {
-            entries.retain(|key, _| !matches(key));
+            entries.retain(|key, value| !matches(key, value));
             entries.is_empty()
         }
         Some(_) => true,

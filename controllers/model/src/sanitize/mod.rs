@@ -3,8 +3,10 @@
 //! Sanitizing removes a fixed list of fields and keeps everything else, so unknown fields are mirrored rather than
 //! lost. [`metadata`] handles all kinds and [`allocated`] specific kinds. [`managers`] reads field ownership,
 //! [`intent`] leaves out whole objects, and [`filled`] marks cluster-set fields that are still mirrored.
+//! [`copies`] takes out annotations that repeat a sensitive value.
 
 mod allocated;
+pub(crate) mod copies;
 mod filled;
 mod generated;
 mod held;
@@ -60,6 +62,7 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
     }
     let mut withheld = Vec::new();
     metadata::clean(&mut value, &mut withheld);
+    let revealing_annotations = copies::take_out(&live.served, &mut value);
     allocated::take_out(&live.served, metadata, &mut value, &mut withheld);
     let switch = held::take_out(&live.served, metadata, &mut value);
     let mut filled = filled::find(&live.served, metadata, &value);
@@ -77,6 +80,7 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
         filled,
         content: text_of(&value),
         withheld,
+        revealing_annotations,
         is_of_other_applier: false,
         replaced: Vec::new(),
         digest: ObjectDigest::default(),

@@ -14,7 +14,7 @@ const PASSWORD: &str = "heliotrope-password-8e02";
 const NEXT_PASSWORD: &str = "cornflower-password-55d9";
 const FILE: &str = "team-a/secrets/database.sops.yaml";
 
-const MIRRORED: &str = r#"
+pub(crate) const MIRRORED: &str = r#"
 apiVersion: configbutler.ai/v1alpha3
 kind: WatchRule
 metadata: {name: secrets, namespace: team-a}
@@ -34,7 +34,7 @@ fn database(password: &str) -> String {
     .to_string()
 }
 
-fn encrypt_with(stage: &Stage, recipients: Value) {
+pub(crate) fn encrypt_with(stage: &Stage, recipients: Value) {
     let age = json!({"enabled": true, "recipients": recipients});
     let spec = json!({"encryption": {"secretRef": {"name": "sops-age-key"}, "age": age}});
     let patch = json!({"spec": spec}).to_string();

@@ -49,6 +49,7 @@ mod replicas;
 mod restarts;
 mod rivals;
 mod saves;
+mod secret_markers;
 mod soak;
 mod sources;
 mod ssh;

@@ -90,6 +90,7 @@ fn other_home_of_code(code: RefusalCode) -> Option<&'static str> {
         RefusalCode::AppliedElsewhere
         | RefusalCode::SuppliedByApplier
         | RefusalCode::NewSubstitutionToken => Some("shared folders"),
+        RefusalCode::SecretInAnnotation => Some("partly written objects"),
         RefusalCode::UnknownType => Some("the offline commands"),
         RefusalCode::NamespaceNotAuthorized
         | RefusalCode::BranchNotAllowed

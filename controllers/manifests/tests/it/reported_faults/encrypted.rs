@@ -54,6 +54,33 @@ fn a_template_that_bundles_secrets_is_refused_with_its_text() {
 }
 
 #[test]
+fn an_annotation_that_repeats_a_value_is_left_out_and_reported() {
+    let annotated = |note: &str| {
+        let annotations = format!("metadata:\n  annotations: {{note: {note}, team: red}}\n");
+        login().replace("metadata:\n", &annotations)
+    };
+    let empty = Bed::new().encrypted_for(&NewIdentity::generate());
+    let plain = empty.clone().with("apps/login.yaml", &annotated(PLAIN[0]));
+    let mut encrypted = empty.clone();
+    encrypted.mirror(&annotated("harmless"));
+    for (mut bed, keeps_note) in [(empty, false), (plain, false), (encrypted, true)] {
+        let outcome = bed.apply(&[bed.upsert(&annotated(PLAIN[0]))]);
+        let refusal = outcome.refusals().next().unwrap();
+        assert_eq!(refusal.code, RefusalCode::SecretInAnnotation);
+        assert!(refusal.message.contains("annotation note,"), "{refusal}");
+        assert_eq!(bed.paths(), [LOGIN]);
+        let text = bed.text(LOGIN);
+        assert!(
+            text.contains("team: red") && !text.contains(PLAIN[0]),
+            "{text}"
+        );
+        assert_eq!(text.contains("note: harmless"), keeps_note, "{text}");
+        bed.mirror(&annotated("fixed"));
+        assert!(bed.text(LOGIN).contains("note: fixed"));
+    }
+}
+
+#[test]
 fn each_secret_has_a_file_of_its_own() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
