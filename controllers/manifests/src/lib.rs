@@ -19,6 +19,7 @@ pub mod placement;
 pub mod plan;
 pub mod preview;
 
+pub use fidelity::{has_reference, has_token_at};
 pub use folder::{Folder, TypeCatalog};
 pub use placement::Placement;
 pub use plan::{

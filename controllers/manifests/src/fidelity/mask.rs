@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::pattern::{Segment, matches, of_template};
-use super::tokens::{has_token, loses_token};
+use super::references::References;
+use super::tokens::{loses_token, positions};
 use crate::kustomize::node::{Content, Derivation, Node, PieceSource};
 use crate::yaml::same;
 
@@ -14,14 +15,14 @@ enum Mask {
     /// The patterns of one value, of which one has to match.
     Leaf(Vec<Vec<Segment>>),
     /// A string with tokens. It is a pattern only if the live value lacks one of them.
-    Template(Vec<Segment>),
+    Template(References, Vec<Segment>),
     Fields(BTreeMap<String, Self>),
     Items(BTreeMap<usize, Self>),
 }
 
 /// Keeps the tokens of a document wherever the live value matches them.
 pub(crate) fn keep_tokens(held: &Value, live: &mut Value) {
-    if let Some(mask) = Mask::of_value(held) {
+    if let Some(mask) = Mask::of_value(References::of(held), held) {
         mask.keep(held, live);
     }
 }
@@ -33,30 +34,34 @@ pub(crate) fn keep_derived(rendered: &Node, live: &mut Value) {
 
 /// Like [`keep_derived`], and for tokens too if asked.
 pub(crate) fn keep_rendered(rendered: &Node, live: &mut Value, with_tokens: bool) {
-    if let Some(mask) = Mask::of_node(rendered, with_tokens) {
+    let references = with_tokens.then(|| References::of(&rendered.to_value()));
+    if let Some(mask) = Mask::of_node(rendered, references) {
         mask.keep(&rendered.to_value(), live);
     }
 }
 
 impl Mask {
-    fn of_value(value: &Value) -> Option<Self> {
+    fn of_value(references: References, value: &Value) -> Option<Self> {
+        let below = |value| Self::of_value(references, value);
         match value {
-            Value::String(text) => has_token(text).then(|| Self::Template(of_template(text))),
-            Value::Array(items) => Self::of_items(items.iter().map(Self::of_value)),
+            Value::String(text) => (!positions(references, text).is_empty())
+                .then(|| Self::Template(references, of_template(references, text))),
+            Value::Array(items) => Self::of_items(items.iter().map(below)),
             Value::Object(fields) => {
-                Self::of_fields(fields.iter().map(|(key, it)| (key, Self::of_value(it))))
+                Self::of_fields(fields.iter().map(|(key, it)| (key, below(it))))
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => None,
         }
     }
 
-    fn of_node(node: &Node, with_tokens: bool) -> Option<Self> {
+    /// Tokens are patterns only if `with_tokens` is set.
+    fn of_node(node: &Node, with_tokens: Option<References>) -> Option<Self> {
         if let Some(patterns) = patterns(node, with_tokens) {
             return Some(Self::Leaf(patterns));
         }
         let below = |node| Self::of_node(node, with_tokens);
         match &node.content {
-            Content::Scalar(value) => Self::of_value(Some(value).filter(|_| with_tokens)?),
+            Content::Scalar(value) => Self::of_value(with_tokens?, value),
             Content::Sequence(items) => Self::of_items(items.iter().map(below)),
             Content::Mapping(fields) => {
                 Self::of_fields(fields.iter().map(|(key, it)| (key, below(it))))
@@ -84,9 +89,9 @@ impl Mask {
             Self::Leaf(patterns) => {
                 same(held, live) || patterns.iter().any(|pattern| matches(pattern, live))
             }
-            Self::Template(pattern) => {
+            Self::Template(references, pattern) => {
                 let [held, text] = [held, &*live].map(|it| it.as_str().unwrap_or_default());
-                if !loses_token(held, text) {
+                if !loses_token(*references, held, text) {
                     return true;
                 }
                 matches(pattern, live)
@@ -124,11 +129,11 @@ impl Mask {
 }
 
 /// Returns the patterns of a derived value, if more than one text stands for it.
-fn patterns(node: &Node, with_tokens: bool) -> Option<Vec<Vec<Segment>>> {
+fn patterns(node: &Node, with_tokens: Option<References>) -> Option<Vec<Vec<Segment>>> {
     let derived = node.derived()?;
     let text = |text: &str| match with_tokens {
-        true => of_template(text),
-        false => vec![Segment::Text(text.to_owned())],
+        Some(references) => of_template(references, text),
+        None => vec![Segment::Text(text.to_owned())],
     };
     let mut patterns = Vec::new();
     if let Derivation::Reference { aliases, .. } = &derived.by {

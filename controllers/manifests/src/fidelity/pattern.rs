@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::references::References;
 use super::tokens::positions;
 use crate::kustomize::{HASH_LENGTH, is_hash, scalar_text};
 
@@ -16,10 +17,10 @@ pub(super) enum Segment {
 }
 
 /// Splits a text at its tokens. An escaped token loses one dollar sign.
-pub(super) fn of_template(text: &str) -> Vec<Segment> {
+pub(super) fn of_template(references: References, text: &str) -> Vec<Segment> {
     let mut segments = Vec::new();
     let mut done = 0;
-    for token in positions(text) {
+    for token in positions(references, text) {
         segments.push(Segment::Text(text[done..token.start].to_owned()));
         done = token.end;
         segments.push(
@@ -39,7 +40,10 @@ pub(super) fn of_template(text: &str) -> Vec<Segment> {
 
 /// Whether substituting the tokens of a template can give a text.
 pub(crate) fn matches_template(template: &str, text: &str) -> bool {
-    matches_text(&of_template(template), text.as_bytes())
+    matches_text(
+        &of_template(References::default(), template),
+        text.as_bytes(),
+    )
 }
 
 /// Whether a value, read as text, matches a pattern.

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use serde_json::Value;
 
+use super::references::References;
 use crate::yaml::{self, FieldPath, Way};
 
 /// A token whose field is different or missing in the live object.
@@ -18,18 +19,21 @@ pub(crate) struct Divergence<'a> {
     pub(crate) live: Option<&'a Value>,
     /// The outermost ancestor field that the live object lacks, if it has no value.
     pub(crate) missing: Option<FieldPath>,
+    /// Whether the token is a reference to a secret, and no `${…}` is lost with it.
+    pub(crate) is_reference: bool,
 }
 
 /// Returns the tokens of a document that the live object does not hold literally, in the order of the fields.
 pub(crate) fn divergences<'a>(document: &'a Value, live: &'a Value) -> Vec<Divergence<'a>> {
     let mut found = Vec::new();
-    compare(document, Some(live), Way::default(), None, &mut found);
+    let (references, way) = (References::of(document), Way::default());
+    compare(references, (document, Some(live)), way, None, &mut found);
     found
 }
 
 fn compare<'a>(
-    held: &'a Value,
-    live: Option<&'a Value>,
+    references: References,
+    (held, live): (&'a Value, Option<&'a Value>),
     way: Way<'_>,
     missing: Option<Way<'_>>,
     found: &mut Vec<Divergence<'a>>,
@@ -37,7 +41,8 @@ fn compare<'a>(
     let missing = missing.or(live.is_none().then_some(way));
     match held {
         Value::String(text) => {
-            if loses_token(text, live.and_then(Value::as_str).unwrap_or_default()) {
+            let live_text = live.and_then(Value::as_str).unwrap_or_default();
+            if loses_token(references, text, live_text) {
                 let field = way.path();
                 let missing = missing.map(|way| way.path());
                 found.push(Divergence {
@@ -45,6 +50,7 @@ fn compare<'a>(
                     held,
                     live,
                     missing,
+                    is_reference: !loses_variable(text, live_text),
                 });
             }
         }
@@ -56,7 +62,7 @@ fn compare<'a>(
             let counterparts = yaml::counterparts(live, items);
             for (index, (item, counterpart)) in items.iter().zip(counterparts).enumerate() {
                 let live = counterpart.and_then(|at| live.get(at));
-                compare(item, live, way.item(index), missing, found);
+                compare(references, (item, live), way.item(index), missing, found);
             }
         }
         Value::Object(map) => {
@@ -71,9 +77,10 @@ fn compare<'a>(
                         held,
                         live,
                         missing,
+                        is_reference: false,
                     });
                 } else {
-                    compare(held, live, way, missing, found);
+                    compare(references, (held, live), way, missing, found);
                 }
             }
         }
@@ -81,8 +88,15 @@ fn compare<'a>(
     }
 }
 
-/// Whether a token occurs less often in the live text than in the one that the document holds.
-pub(super) fn loses_token(held: &str, live: &str) -> bool {
+/// Whether the live text lacks a token of the document's. One reference may replace another: many injectors leave the
+/// reference in the object, where users edit it.
+pub(super) fn loses_token(references: References, held: &str, live: &str) -> bool {
+    let count = |text| references.positions(text).len();
+    held != live && (loses_variable(held, live) || count(held) > count(live))
+}
+
+/// Whether a `${…}` occurs less often in the live text than in the document's.
+fn loses_variable(held: &str, live: &str) -> bool {
     let held = tokens(held);
     if held.is_empty() {
         return false;
@@ -92,14 +106,43 @@ pub(super) fn loses_token(held: &str, live: &str) -> bool {
         .any(|(token, count)| live.get(token).is_none_or(|left| left < count))
 }
 
-/// Whether a text contains a token.
-pub(crate) fn has_token(text: &str) -> bool {
-    positions(text).next().is_some()
+/// Whether a text contains a `${…}`.
+pub(crate) fn has_variable(text: &str) -> bool {
+    variables(text).next().is_some()
+}
+
+/// Whether a document has a reference to a secret that the live object lacks.
+pub fn has_reference(document: &Value, live: &Value) -> bool {
+    divergences(document, live).iter().any(|it| it.is_reference)
+}
+
+/// Whether a field of a document contains a `${…}` or a reference to a secret.
+pub fn has_token_at(document: &Value, field: &model::FieldPath) -> bool {
+    let mut found = Vec::new();
+    if let Some(held) = field.get(document) {
+        compare(
+            References::of(document),
+            (held, None),
+            Way::default(),
+            None,
+            &mut found,
+        );
+    }
+    !found.is_empty()
+}
+
+/// Returns the tokens of a text in order. Of two that overlap, the first one counts.
+pub(super) fn positions(references: References, text: &str) -> Vec<Range<usize>> {
+    let mut all = references.positions(text);
+    all.extend(variables(text));
+    all.sort_by_key(|range| range.start);
+    all.dedup_by(|later, earlier| later.start < earlier.end);
+    all
 }
 
 fn tokens(text: &str) -> BTreeMap<&str, usize> {
     let mut counts = BTreeMap::new();
-    for range in positions(text) {
+    for range in variables(text) {
         *counts.entry(&text[range]).or_default() += 1;
     }
     counts
@@ -107,7 +150,7 @@ fn tokens(text: &str) -> BTreeMap<&str, usize> {
 
 /// Finds each `${…}` without nested braces. `$(…)` is not a token: Kubernetes expands it itself. Leading dollar signs
 /// are part of a token, because an applier turns `$${X}` into `${X}`.
-pub(super) fn positions(text: &str) -> impl Iterator<Item = Range<usize>> {
+fn variables(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices("${").filter_map(|(at, _)| {
         let inside = at + 2;
         let end = inside + text[inside..].find(['{', '}'])?;
@@ -179,6 +222,18 @@ mod tests {
             let expected: &[&str] = if diverges { &["a", "args[1]"] } else { &[] };
             assert_eq!(fields(of(held), of(live)), expected, "{held}");
         }
+    }
+
+    #[test]
+    fn a_reference_may_be_replaced_by_another_but_not_by_a_value() {
+        let of = |text: &str| json!({"a": text});
+        let held = || of("vault:kv/mail#password");
+        assert_eq!(fields(held(), of("vault:kv/chat#password")), [""; 0]);
+        assert_eq!(fields(held(), of("heron-41")), ["a"]);
+        assert_eq!(
+            fields(of("<path:a#u>:<path:a#p>"), of("<path:a#u>:heron")),
+            ["a"]
+        );
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::builds::{Build, Made, join};
 use super::document::{Claim, Document, Join};
 use super::index::{AcceptedFolder, RULES, Shadow};
 use super::role::Part;
-use crate::fidelity::has_token;
+use crate::fidelity::has_variable;
 use crate::kustomize::{Graph, OpaqueInput, Render, Rendered, file_in};
 use crate::plan::FolderFacts;
 
@@ -178,7 +178,7 @@ impl<'a> AcceptedFolder<'a> {
         });
         let documents = documents.filter(|it| self.0.builds.part(it.path) == Part::Alone);
         let all = documents.chain(built);
-        all.filter(|it| has_token(it.name) || it.namespace.is_some_and(has_token))
+        all.filter(|it| has_variable(it.name) || it.namespace.is_some_and(has_variable))
             .collect()
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use model::{DesiredObject, Namespace, ResourceId, Scope};
 
 use super::intent::{Intent, RemovalCause};
-use crate::fidelity::has_token;
+use crate::fidelity::has_variable;
 use crate::folder::{AcceptedFolder, TypeCatalog};
 
 /// The desired change for one object.
@@ -88,7 +88,7 @@ pub(crate) fn add_swept(
     for id in folder.objects() {
         let swept = sweeps.iter().any(|(collection, _)| collection.holds(id));
         // Substitution gives such a document another name in the cluster.
-        let is_template = has_token(id.name.as_str());
+        let is_template = has_variable(id.name.as_str());
         if swept && !is_template && !desired_changes.contains_key(id) && !protected.contains(id) {
             desired_changes.insert(id.clone(), DesiredChange::Remove(RemovalCause::Sweep));
         }

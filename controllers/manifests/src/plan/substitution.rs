@@ -110,7 +110,9 @@ pub(super) fn added_token(held: &Value, wanted: &Value) -> Option<FieldPath> {
         return None;
     }
     let held = if is_exempt(held) { &Value::Null } else { held };
-    let token = divergences(wanted, held).into_iter().next();
+    let token = divergences(wanted, held)
+        .into_iter()
+        .find(|it| !it.is_reference);
     // An opening that is no token, as in `${{ github.ref }}`, fails the whole build.
     token
         .map(|it| it.field)

@@ -17,7 +17,7 @@ use super::fields::RenderedFolder;
 use super::outcome::{Decision, ObjectDecision, Outcome};
 use super::wanted::{as_stored, wanted_whole};
 use super::{Mode, refuse, sensitive};
-use crate::fidelity::divergences;
+use crate::fidelity::{divergences, has_reference};
 use crate::yaml;
 
 impl RenderedFolder<'_> {
@@ -104,7 +104,8 @@ impl RenderedFolder<'_> {
             .policy
             .sharing
             .as_ref()
-            .is_some_and(|it| it.substitutes);
+            .is_some_and(|it| it.substitutes)
+            || has_reference(&stored, &whole);
         let has_moved_token = substitutes
             && divergences(&stored, &whole)
                 .iter()

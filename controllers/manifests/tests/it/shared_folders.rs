@@ -530,3 +530,20 @@ fn a_new_escape_is_refused_like_a_token() {
         RefusalCode::NewSubstitutionToken
     );
 }
+
+#[test]
+fn an_injected_secret_is_not_written_under_another_key() {
+    for mut bed in both(&map("password: <path:kv/mail#password>")) {
+        let renamed = edit(&bed, &map("password: hunter2"), &map("pass: hunter2"));
+        assert_eq!(
+            refused(&mut bed, renamed).code,
+            RefusalCode::SuppliedByApplier
+        );
+        let recreated = applied(&bed, &map("pass: hunter2"));
+        let recreated = recreated.restricted_to(Some(vec![FieldPath::default()]));
+        assert_eq!(
+            refused(&mut bed, recreated).code,
+            RefusalCode::SuppliedByApplier
+        );
+    }
+}

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use board::Leftover;
 use machine::applier::{Findings, SharedFolder};
 use manifests::plan::RenderedFolder;
-use manifests::{Intent, Outcome, Policy};
+use manifests::{Intent, Outcome, Policy, has_token_at};
 use model::fields::Replaced;
-use model::{DesiredObject, FieldPath, Files, ReadError, RefusalCode, ResourceId};
+use model::{DesiredObject, Files, ReadError, RefusalCode, ResourceId};
 
 use crate::cycle::order::Cycle;
 use crate::cycle::{CycleError, DraftResult};
@@ -91,6 +91,23 @@ impl Cycle<'_> {
         Ok(outcome)
     }
 
+    /// Returns whether a removed document had a reference to a secret, whose value the object has in its place.
+    fn had_reference(
+        &mut self,
+        object: &DesiredObject,
+        folder: &SharedFolder,
+        policy: &Policy,
+    ) -> Result<bool, CycleError> {
+        let (live, recent) = (object.value().into(), self.recent_commits(folder)?);
+        for commit in folder.applied.iter().chain(&folder.earlier).chain(&recent) {
+            let document = self.read_at(commit, policy, |earlier| earlier.value(object.id()))?;
+            if let Some(document) = document.flatten() {
+                return Ok(manifests::has_reference(&document, &live));
+            }
+        }
+        Ok(false)
+    }
+
     fn clear(
         &mut self,
         refused: &mut Refused,
@@ -116,7 +133,7 @@ impl Cycle<'_> {
                     || self.read_at(commit, policy, |applied| Ok(applied.contains(object.id())))?
                         == Some(true);
             }
-            if is_removed {
+            if is_removed && !self.had_reference(object, folder, policy)? {
                 **object = object.clone().with_applier(None);
             }
         }
@@ -213,15 +230,12 @@ fn keep_supplied(
     for object in edited.iter_mut() {
         if let Some(document) = applied.value(object.id())? {
             let supplied = applied.supplied_fields(object)?;
-            // The tip has lost that token, so a write would have its value.
-            let has_token = |field: &FieldPath| {
-                field
-                    .get(&document)
-                    .is_some_and(|it| it.to_string().contains("${"))
-            };
             let mut replaced = object.replaced().to_vec();
+            // Where the tip has lost a token, a write would have its value.
             replaced.retain(|one| {
-                one.value.is_none() || supplied.contains(&one.field) || has_token(&one.field)
+                one.value.is_none()
+                    || supplied.contains(&one.field)
+                    || has_token_at(&document, &one.field)
             });
             **object = object.clone().with_replaced(replaced);
         }

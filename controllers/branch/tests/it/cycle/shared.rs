@@ -225,6 +225,20 @@ fn an_applied_object_gets_back_only_a_document_that_the_applied_commit_has() {
 }
 
 #[test]
+fn a_removed_document_with_a_reference_does_not_return_with_the_secret() {
+    let mut scene = Scene::with_document();
+    let with_reference = document("x", "vault:kv/x#password", "");
+    let applied = scene.server(|server| server.commit(X, &with_reference));
+    scene.server(|server| server.remove(X));
+    let folder = SharedFolder {
+        applied: vec![applied],
+        ..SharedFolder::default()
+    };
+    let refusal = edit_value(&mut scene, ["hunter2", "hunter3"], &folder);
+    assert_eq!(refusal.unwrap(), "AppliedElsewhere");
+}
+
+#[test]
 fn an_edit_that_waited_may_replace_a_value_of_any_commit_since() {
     let mut scene = Scene::with_document();
     let [base, _, applied] = ["1", "2", "3"]

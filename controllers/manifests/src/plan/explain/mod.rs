@@ -234,7 +234,10 @@ fn explain_object(
 
 /// Whether a desired value may contain what the applier substituted, which can be secret.
 fn has_substituted(policy: &Policy, held: &Value, live: &Value) -> bool {
-    policy.is_substituted() && !divergences(held, live).is_empty()
+    let tokens = divergences(held, live);
+    tokens
+        .iter()
+        .any(|it| it.is_reference || policy.is_substituted())
 }
 
 /// Returns the fields that a refusal concerns. Sensitive and encrypted content is not broken down by field.

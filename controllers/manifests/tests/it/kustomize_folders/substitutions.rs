@@ -44,6 +44,29 @@ fn a_token_stays_while_other_fields_land() {
 }
 
 #[test]
+fn a_reference_to_a_secret_is_never_replaced_by_its_value() {
+    let path = "  annotations: {avp.kubernetes.io/path: kv/mail}\ndata:";
+    for (reference, data) in [("vault:kv/mail#password", "data:"), ("<password>", path)] {
+        let map = |key: &str, other: &str| {
+            format!("{}  other: {other}\n", config("a", key))
+                .replace("\ndata:", &format!("\n{data}"))
+        };
+        for mut bed in keeping(&map(reference, "1st")) {
+            assert_eq!(
+                bed.mirror(&map("hunter2", "2nd")),
+                ["-  other: 1st", "+  other: 2nd"]
+            );
+            let created = bed.mirror(&config("new", "vault:kv/chat#password"));
+            assert!(created.concat().contains("kv/chat"));
+            bed.policy.kustomize.keep_substitutions = false;
+            let live = map("hunter2", "3rd");
+            assert_eq!(bed.refused(&live).code, RefusalCode::RenderDoesNotMatchLive);
+            assert!(!shown(&mut bed, &live).contains("hunter2"));
+        }
+    }
+}
+
+#[test]
 fn a_rewritten_list_keeps_its_tokens() {
     let [_, bed] = keeping(&config("a", "x"));
     let document = WEB.replace("replicas: 1", "replicas: ${COUNT}")
