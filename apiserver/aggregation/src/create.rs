@@ -3,22 +3,20 @@
 use std::sync::Arc;
 
 use http::header::CONTENT_TYPE;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::answer::Request;
 use crate::caller::Caller;
+use crate::decode::decode;
 use crate::openapi::object_meta_schema;
 use crate::reads::{Reply, full_object};
 use crate::resource::{ApiGroup, Resource};
 use crate::snapshot::Versioned;
 use crate::status::Status;
-use crate::validate::{self, Findings};
+use crate::validate;
 
 /// The largest request body, as in the Kubernetes API server.
 pub const MAX_BODY: usize = 3 << 20;
-
-/// How many unknown fields are named in an answer.
-const MAX_NAMED: usize = 20;
 
 /// Checks the submitted object and returns what the resource answers.
 pub async fn create(
@@ -34,7 +32,11 @@ pub async fn create(
         let message = format!("dryRun has the value {other:?}; the only supported value is All");
         return Err(Status::bad_request(message));
     }
-    let (mut body, mut findings) = decode(request)?;
+    let content_type = request.headers.get(CONTENT_TYPE);
+    let content_type = content_type.map_or("", |value| value.to_str().unwrap_or("?"));
+    let media_type = content_type.split(';').next().unwrap_or_default().trim();
+    let permits = resource.reserve().await?;
+    let (mut body, mut findings) = decode(media_type, request.body)?;
     expect(
         "apiVersion",
         body.remove("apiVersion"),
@@ -52,7 +54,6 @@ pub async fn create(
     validate::value(&metadata, &object_meta_schema(), "metadata", &mut findings);
     validate::fields(&body, &definition.schema, "", &mut findings);
 
-    findings.ignorable.truncate(MAX_NAMED);
     let mut warnings = match request.parameter("fieldValidation").as_deref() {
         Some("Strict") if !findings.ignorable.is_empty() => {
             let message = format!("strict decoding error: {}", findings.ignorable.join(", "));
@@ -72,7 +73,7 @@ pub async fn create(
         return Err(Status::invalid(group.name(), kind, name, findings.invalid));
     }
 
-    let object = resource.create(namespace, name, body).await?;
+    let object = resource.create(namespace, name, body, permits).await?;
     let mut entries = [Arc::new(Versioned {
         object,
         revision: 0,
@@ -84,29 +85,6 @@ pub async fn create(
         metadata.remove("uid");
     }
     Ok(Reply { value, warnings })
-}
-
-fn decode(request: Request<'_>) -> Result<(Map<String, Value>, Findings), Status> {
-    let content_type = request.headers.get(CONTENT_TYPE);
-    let content_type = content_type.map_or("", |value| value.to_str().unwrap_or("?"));
-    let unreadable = |error: &dyn std::fmt::Display| {
-        Status::bad_request(format!("the request body is not an object: {error}"))
-    };
-    let mut findings = Findings::default();
-    let body = match content_type.split(';').next().unwrap_or_default().trim() {
-        "" | "application/json" => {
-            let mut json = serde_json::Deserializer::from_slice(request.body);
-            validate::duplicates(&mut json, &mut findings).map_err(|error| unreadable(&error))?;
-            serde_json::from_slice(request.body).map_err(|error| unreadable(&error))?
-        }
-        "application/yaml" => {
-            let yaml = serde_yaml::Deserializer::from_slice(request.body);
-            validate::duplicates(yaml, &mut findings).map_err(|error| unreadable(&error))?;
-            serde_yaml::from_slice(request.body).map_err(|error| unreadable(&error))?
-        }
-        other => return Err(Status::unsupported_media_type(other)),
-    };
-    Ok((body, findings))
 }
 
 /// A field that the URL determines may be omitted, but must not contradict the URL.

@@ -24,6 +24,7 @@ pub mod selector;
 
 pub mod answer;
 pub mod create;
+mod decode;
 pub mod discovery;
 pub mod openapi;
 pub mod paging;

@@ -15,6 +15,9 @@ use crate::status::Status;
 /// The future that a resource's methods return.
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, Status>>;
 
+/// What [`Resource::reserve`] acquired for one request.
+pub type Permits = Vec<tokio::sync::OwnedSemaphorePermit>;
+
 /// One kind of computed object.
 ///
 /// A resource either publishes snapshots ([`Self::snapshot`], and [`Self::newer_than`] to be watched)
@@ -55,12 +58,18 @@ pub trait Resource: Send + Sync {
         })
     }
 
+    /// Is awaited before a submitted object is parsed, for a resource that limits how many it handles at once.
+    fn reserve(&self) -> Answer<'_, Permits> {
+        Box::pin(std::future::ready(Ok(Permits::new())))
+    }
+
     /// Answers a submitted object whose body fits the schema. Must not store or change anything.
     fn create<'a>(
         &'a self,
         _namespace: Option<&'a str>,
         _name: Option<&'a str>,
         _body: Map<String, Value>,
+        _permits: Permits,
     ) -> Answer<'a, Object> {
         Box::pin(std::future::ready(Err(Status::method_not_allowed("GET"))))
     }

@@ -233,7 +233,11 @@ impl Status {
 
     /// The request body is larger than the limit, in bytes.
     pub fn body_too_large(limit: usize) -> Self {
-        let message = format!("the request body is larger than {limit} bytes");
+        Self::too_large(format!("the request body is larger than {limit} bytes"))
+    }
+
+    /// The request is past a limit that the message names.
+    pub fn too_large(message: String) -> Self {
         Self::new(413, "RequestEntityTooLarge", message)
     }
 

@@ -206,6 +206,14 @@ impl ObjectRef {
 }
 
 impl PlacementStatus {
+    /// Marks an answer whose content no reader may see.
+    pub(crate) fn with_content_hidden(self) -> Self {
+        Self {
+            content_hidden: Some(true),
+            ..self
+        }
+    }
+
     pub(crate) fn new(planned: &Planned, commit: Option<&CommitId>, content: Content) -> Self {
         let files = planned.files.iter().map(|(path, action)| File {
             path: path.to_string(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aggregation::openapi::schema_of;
-use aggregation::resource::Answer;
+use aggregation::resource::{Answer, Permits};
 use aggregation::selector::LabelSelector;
 use aggregation::status::{Cause, Status};
 use aggregation::{Definition, Object, Resource, Scope, Verb};
@@ -16,7 +16,7 @@ use serde_json::{Map, Value, json};
 
 use crate::fields::{Content, PlacementStatus};
 use crate::planner::{Action, PlanError, Planned, Question};
-use crate::queue::failure;
+use crate::queue::{Slot, failure};
 use crate::{GROUP, Views, access, names};
 
 const KIND: &str = "PlacementReview";
@@ -96,6 +96,7 @@ impl PlacementReviews {
         namespace: &str,
         name: Option<&str>,
         mut body: Map<String, Value>,
+        slot: Slot,
     ) -> Result<Object, Status> {
         let invalid = |field: &str, message: String| {
             let cause = Cause::new("FieldValueInvalid", field, message);
@@ -103,7 +104,7 @@ impl PlacementReviews {
         };
         let spec = serde_json::from_value(body.remove("spec").unwrap_or_default());
         let mut spec: Spec = spec.map_err(|error| invalid("spec", error.to_string()))?;
-        let Views { planner, queue, .. } = &self.views;
+        let planner = &self.views.planner;
         let target_name = &spec.git_target_ref.name;
         let found = target_key(namespace, target_name)
             .and_then(|target| Some((planner.collections(&target)?, target)));
@@ -120,7 +121,7 @@ impl PlacementReviews {
             Operation::Upsert => Question::Upsert(manifest),
             Operation::Delete => Question::Delete(manifest),
         };
-        let plan = queue.slot().await?.plan(planner, &target, question).await;
+        let plan = slot.plan(planner, &target, question).await;
         let plan = plan.map_err(|error| match error {
             PlanError::InvalidManifest(why) => invalid("spec.object", why),
             PlanError::Unavailable(_) => Status::unavailable(failure(&target, &error)),
@@ -142,6 +143,11 @@ impl PlacementReviews {
         };
         let commit = plan.commit.as_ref();
         let name = name.map_or_else(|| names::of_object(&target, &planned.id), str::to_owned);
+        if !planner.is_granted(&target, &planned.id) {
+            // The right to update the target must not open what other tenants have in the repository.
+            let status = ungranted_status(planned, spec.operation, commit);
+            return Ok(names::view(KIND, &target, name, &body(status)));
+        }
         let mut object = names::view(KIND, &target, name, &body(public_status(planned, commit)));
         let requires = access::to_content(planner.as_ref(), &target, Some(&planned.id));
         let full = body(PlacementStatus::new(planned, commit, Content::Shown));
@@ -155,13 +161,18 @@ impl Resource for PlacementReviews {
         &self.definition
     }
 
+    fn reserve(&self) -> Answer<'_, Permits> {
+        Box::pin(async { Ok(self.views.queue.slot().await?.0) })
+    }
+
     fn create<'a>(
         &'a self,
         namespace: Option<&'a str>,
         name: Option<&'a str>,
         body: Map<String, Value>,
+        permits: Permits,
     ) -> Answer<'a, Object> {
-        Box::pin(self.review(namespace.unwrap_or_default(), name, body))
+        Box::pin(self.review(namespace.unwrap_or_default(), name, body, Slot(permits)))
     }
 
     fn cells(&self, _: &Object, _: Timestamp) -> Vec<Value> {
@@ -176,8 +187,34 @@ fn public_status(planned: &Planned, commit: Option<&CommitId>) -> PlacementStatu
         return PlacementStatus::new(planned, commit, Content::Hidden);
     }
     let message = "the answer depends on the content of the object in Git, which you may not see";
+    unknown_status(planned, ("ContentHidden", message), commit)
+}
+
+/// Returns the answer for an object that the target may not mirror. It has at most the path of a new document.
+fn ungranted_status(
+    planned: &Planned,
+    operation: Operation,
+    commit: Option<&CommitId>,
+) -> PlacementStatus {
+    let status = match operation {
+        Operation::Upsert if !planned.compares_content && planned.action != Action::None => {
+            PlacementStatus::new(planned, commit, Content::Hidden)
+        }
+        Operation::Upsert | Operation::Delete => {
+            let message = "the KubeProvider does not let this target mirror the object, so what Git has of it is not shown";
+            unknown_status(planned, ("NotGranted", message), commit)
+        }
+    };
+    status.with_content_hidden()
+}
+
+fn unknown_status(
+    planned: &Planned,
+    (reason, message): (&'static str, &str),
+    commit: Option<&CommitId>,
+) -> PlacementStatus {
     let unknown = Planned {
-        why: Some(("ContentHidden", message.to_owned())),
+        why: Some((reason, message.to_owned())),
         ..Planned::new(
             planned.id.clone(),
             Arc::clone(&planned.served),

@@ -19,6 +19,9 @@ pub trait Planner: Send + Sync {
     /// Says whether a target mirrors the cluster that serves the views.
     fn mirrors_own_cluster(&self, target: &TargetKey) -> bool;
 
+    /// Says whether the KubeProvider's grants let a target mirror an object.
+    fn is_granted(&self, target: &TargetKey, id: &ResourceId) -> bool;
+
     /// Returns a type as the cluster of a target serves it.
     fn served(&self, target: &TargetKey, type_id: &TypeId) -> Option<ServedType>;
 

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use aggregation::resource::Permits;
 use aggregation::status::Status;
 use model::TargetKey;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 
 use crate::planner::{Plan, PlanError, Planner, Question};
 
@@ -19,7 +20,7 @@ pub(crate) struct Queue {
 }
 
 /// Permit to compute one plan.
-pub(crate) struct Slot([OwnedSemaphorePermit; 2]);
+pub(crate) struct Slot(pub(crate) Permits);
 
 impl Queue {
     pub(crate) fn new() -> Self {
@@ -34,7 +35,7 @@ impl Queue {
         let admitted = admitted.map_err(|_| Status::too_many_requests())?;
         let running = Arc::clone(&self.running).acquire_owned().await;
         let running = running.map_err(|_| Status::too_many_requests())?;
-        Ok(Slot([admitted, running]))
+        Ok(Slot(vec![admitted, running]))
     }
 }
 

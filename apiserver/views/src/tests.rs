@@ -57,6 +57,10 @@ impl Planner for Fixed {
         target.name.as_str() == "a"
     }
 
+    fn is_granted(&self, _: &TargetKey, _: &ResourceId) -> bool {
+        true
+    }
+
     fn served(&self, _: &TargetKey, _: &TypeId) -> Option<ServedType> {
         Some(ServedType {
             type_id: config_maps(),

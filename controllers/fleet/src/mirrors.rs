@@ -18,6 +18,8 @@ pub struct Mirrors(Arc<ArcSwap<BTreeMap<TargetKey, Arc<Mirror>>>>);
 /// One target, between its source and its branch.
 pub struct Mirror {
     pub config: TargetConfig,
+    /// What its source's grants let it mirror.
+    pub grant: source::SourceScope,
     /// Tells what the appliers of its objects have to do with the folder.
     pub appliers: Option<source::ApplierLookup>,
     /// Encryption settings for its sensitive objects.

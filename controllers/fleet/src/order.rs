@@ -83,6 +83,8 @@ pub struct MirrorOrder {
     pub encryption: Option<TargetEncryption>,
     /// Tells what the appliers of its objects have to do with the folder; `None` if it ignores them.
     pub appliers: Option<source::ApplierLookup>,
+    /// What its source's grants let it mirror.
+    pub grant: source::SourceScope,
     /// The rules that select the mirrored objects.
     pub rules: Vec<RuleDeclaration>,
     /// Generation of this order, so that board readers can see which one a view reflects.

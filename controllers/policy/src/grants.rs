@@ -46,6 +46,16 @@ pub struct SourceScope {
     pub cluster_resources: ClusterResourceUnion,
 }
 
+impl SourceScope {
+    /// Returns whether an object may be mirrored.
+    pub fn covers(&self, id: &model::ResourceId) -> bool {
+        match &id.namespace {
+            Some(namespace) => self.namespaces.allows(namespace),
+            None => self.cluster_resources.allows(&id.type_id),
+        }
+    }
+}
+
 /// The object that contains a grant list, for messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GrantHolder {

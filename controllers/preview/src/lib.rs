@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use board::Explanations;
 use fleet::{Mirror, Mirrors};
 use manifests::Folder;
-use model::{Collection, ServedType, TargetKey, TypeId};
+use model::{Collection, ResourceId, ServedType, TargetKey, TypeId};
 use views::Planner;
 use views::planner::{Plan, PlanError, Question};
 
@@ -71,6 +71,11 @@ impl Planner for Previewer {
     fn mirrors_own_cluster(&self, target: &TargetKey) -> bool {
         let mirror = self.mirror(target);
         mirror.is_some_and(|mirror| mirror.connection.is_own_cluster())
+    }
+
+    fn is_granted(&self, target: &TargetKey, id: &ResourceId) -> bool {
+        let mirror = self.mirror(target);
+        mirror.is_some_and(|mirror| mirror.grant.covers(id))
     }
 
     fn served(&self, target: &TargetKey, type_id: &TypeId) -> Option<ServedType> {

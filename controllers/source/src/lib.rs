@@ -38,5 +38,6 @@ pub use connection::Connection;
 pub use declaration::{ClusterGrant, ItemDeclaration, RuleDeclaration, TargetDeclaration};
 pub use handle::{Inbox, SourceGone, SourceHandle, channel};
 pub use metrics::Metrics;
+pub use policy::SourceScope;
 pub use settings::Settings;
 pub use sink::{Acceptance, Handover, Published, Sink};

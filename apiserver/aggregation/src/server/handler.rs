@@ -94,6 +94,10 @@ impl ApiServer {
         let options = answer::check(&self.group, route, request)?;
         let attributes = self.attributes(head, route, &options);
         let _place = self.place(&user, route)?;
+        let submitted = (head.method == Method::POST).then(|| self.submitted.try_acquire());
+        let _submitted = submitted
+            .transpose()
+            .map_err(|_| Status::too_many_requests())?;
         let mut body = RequestBody::new(&head.method, body);
         // Every replica serves the static documents.
         if matches!(route, Route::Collection { .. } | Route::Object { .. }) {

@@ -48,6 +48,9 @@ pub struct Parts {
     pub limits: Limits,
 }
 
+/// How many request bodies are held at once, including those that are forwarded; further ones get HTTP 429.
+const MAX_SUBMITTED: usize = 12;
+
 /// The concurrency limits and timeouts of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
@@ -102,6 +105,7 @@ pub struct ApiServer {
     leaving: CancellationToken,
     limits: Limits,
     in_flight: Semaphore,
+    submitted: Semaphore,
     watches: Arc<Semaphore>,
     forwarded_watches: Arc<Semaphore>,
     /// `None` for a server without replicas.
@@ -124,6 +128,7 @@ impl ApiServer {
             tokens: parts.tokens,
             leaving: parts.leaving,
             in_flight: Semaphore::new(parts.limits.requests),
+            submitted: Semaphore::new(MAX_SUBMITTED),
             watches: Arc::new(Semaphore::new(parts.limits.watches)),
             forwarded_watches: Arc::new(Semaphore::new(
                 parts.limits.watches.div_ceil(FORWARDED_WATCHES_DIVISOR),

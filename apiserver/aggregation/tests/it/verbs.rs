@@ -43,6 +43,7 @@ impl Resource for Changing {
         namespace: Option<&'a str>,
         name: Option<&'a str>,
         body: Map<String, Value>,
+        _: aggregation::resource::Permits,
     ) -> Answer<'a, Object> {
         let key = ObjectKey::namespaced(namespace.unwrap(), name.unwrap_or("unnamed"));
         Box::pin(std::future::ready(Ok(Object::new(key, "", body))))

@@ -27,6 +27,7 @@ impl Fleet {
                 let encryption = order.encryption.as_ref();
                 Arc::new(Mirror {
                     config: order.config.clone(),
+                    grant: order.grant.clone(),
                     appliers: order.appliers.clone(),
                     encryption: encryption.map(|keys| Arc::clone(&keys.encryption)),
                     branch: Arc::clone(&branch.inspection),

@@ -76,6 +76,7 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     }
     let missing_uid = || TargetProblem::InvalidConfig(vec!["metadata.uid is missing".to_owned()]);
     Ok(MirrorOrder {
+        grant: access.scope.clone(),
         uid: uid(observed.subject.object.as_ref()).ok_or_else(missing_uid)?,
         branch: GitBranchKey::from(branch),
         source,

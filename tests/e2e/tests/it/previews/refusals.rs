@@ -146,6 +146,10 @@ fn reviews_answer_and_values_reach_only_those_who_may_get_the_object() -> Result
                 config_map("edge", "host", IN_GIT),
             ),
             (format!("{FOLDER}/pair.yaml"), pair.join("---\n")),
+            (
+                format!("{FOLDER}/ledger.yaml"),
+                foreign_manifest(NEIGHBOUR).to_string(),
+            ),
         ],
         prune: "Never".to_owned(),
         ..Setting::default()
@@ -166,6 +170,7 @@ fn reviews_answer_and_values_reach_only_those_who_may_get_the_object() -> Result
         wait_printed(watch, &["demo.secrets.team-a.database"])?;
     }
     reviews_answer(admin)?;
+    reviews_hide_what_is_not_granted(admin)?;
 
     let everything = |kubectl: &Kubectl, watch: &Process| -> Result<String> {
         let mut seen = watch.log();
@@ -212,6 +217,22 @@ fn reviews_answer_and_values_reach_only_those_who_may_get_the_object() -> Result
     assert!(diff.contains("-  word: old\n+  word: new\n"), "{open}");
     assert!(!diff.contains(NEIGHBOUR), "{diff}");
     stage.stop_operator()
+}
+
+fn foreign_manifest(value: &str) -> Value {
+    let mut manifest = manifest("ledger", "word", value);
+    manifest["metadata"]["namespace"] = json!("team-b");
+    manifest
+}
+
+fn reviews_hide_what_is_not_granted(admin: &Kubectl) -> Result<()> {
+    let right = review(admin, &review_of(&foreign_manifest(NEIGHBOUR)))?;
+    let mut asked = review_of(&foreign_manifest("wrong"));
+    assert_eq!(review(admin, &asked)?, right);
+    assert_eq!(right["status"]["reason"], "NotGranted", "{right}");
+    asked["spec"]["operation"] = json!("Delete");
+    assert_eq!(review(admin, &asked)?["status"], right["status"]);
+    Ok(())
 }
 
 fn reviews_answer(admin: &Kubectl) -> Result<()> {
