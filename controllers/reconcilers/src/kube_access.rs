@@ -10,7 +10,7 @@ use kube::config::{
     AuthInfo, Cluster, Config, InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError,
 };
 
-use crate::kube_transport::{self, WriteFence};
+use crate::kube_transport::{self, ClientError, WriteFence};
 use crate::rate_limit::RateLimit;
 
 /// The error message for a kubeconfig with a proxy.
@@ -21,7 +21,8 @@ pub(crate) const NAMES_A_PROXY: &str = "its cluster has proxy-url, and clusters 
 pub enum OwnClusterError {
     /// There is neither a kubeconfig nor an in-cluster configuration.
     #[error(
-        "there is no usable kubeconfig ({kubeconfig}) and no in-cluster configuration ({in_cluster})"
+        "there is no usable kubeconfig ({}) and no in-cluster configuration ({in_cluster})",
+        without_content(.kubeconfig)
     )]
     Unknown {
         /// What is wrong with the kubeconfig.
@@ -30,14 +31,22 @@ pub enum OwnClusterError {
         in_cluster: Box<InClusterError>,
     },
     /// The file that `--kubeconfig` names cannot be used.
-    #[error("--kubeconfig cannot be used: {0}")]
+    #[error("--kubeconfig cannot be used: {}", without_content(.0))]
     File(Box<KubeconfigError>),
     /// The kubeconfig names a proxy.
     #[error("the kubeconfig cannot be used: {NAMES_A_PROXY}")]
     NamesAProxy,
     /// The configuration does not yield a client.
     #[error("cannot create a client: {0}")]
-    Client(#[source] Box<kube::Error>),
+    Client(ClientError),
+}
+
+/// Describes an error. That of the parser is left out, because it quotes lines of the file.
+fn without_content(error: &KubeconfigError) -> String {
+    match error {
+        KubeconfigError::Parse(_) => "it does not parse as a kubeconfig".to_owned(),
+        other => other.to_string(),
+    }
 }
 
 /// Creates the control cluster's client from `file`, `KUBECONFIG` or `~/.kube/config`, or else from the in-cluster
@@ -76,10 +85,8 @@ pub async fn fenced_own_client(
         })?,
     };
     config.apply_debug_overrides();
-    match kube_transport::builder(&config, fence) {
-        Ok(builder) => Ok(builder.build()),
-        Err(error) => Err(OwnClusterError::Client(Box::new(error))),
-    }
+    let builder = kube_transport::builder(&config, fence).await;
+    Ok(builder.map_err(OwnClusterError::Client)?.build())
 }
 
 /// Creates the client for a validated kubeconfig. The library's errors are discarded, because they may quote
@@ -88,11 +95,11 @@ pub(crate) async fn client(
     kubeconfig: Kubeconfig,
     limit: RateLimit,
     fence: WriteFence,
-) -> Result<Client, &'static str> {
+) -> Result<Client, ClientError> {
     let config = config(kubeconfig)
         .await
-        .map_err(|error| of_config(&error))?;
-    let builder = kube_transport::builder(&config, fence).map_err(|error| of_client(&error))?;
+        .map_err(|error| ClientError::Config(of_config(&error)))?;
+    let builder = kube_transport::builder(&config, fence).await?;
     Ok(builder.with_layer(&limit).build())
 }
 
@@ -123,17 +130,26 @@ fn in_use(kubeconfig: &Kubeconfig) -> Option<&Cluster> {
 
 async fn config(kubeconfig: Kubeconfig) -> Result<Config, KubeconfigError> {
     let options = KubeConfigOptions::default();
-    let mut config =
-        Config::from_custom_kubeconfig(past_the_environment(kubeconfig), &options).await?;
+    let mut config = Config::from_custom_kubeconfig(normalized(kubeconfig), &options).await?;
     take_proxy_out(&mut config);
     Ok(config)
 }
 
-/// Sets a placeholder proxy on each cluster, to be removed after loading. The library then ignores the environment,
-/// where an unparsable proxy would fail the whole kubeconfig.
-fn past_the_environment(mut kubeconfig: Kubeconfig) -> Kubeconfig {
+/// Rewrites what kubectl accepts in a cluster and the library does not.
+fn normalized(mut kubeconfig: Kubeconfig) -> Kubeconfig {
     let clusters = kubeconfig.clusters.iter_mut();
     for cluster in clusters.filter_map(|named| named.cluster.as_mut()) {
+        if let Some(server) = cluster.server.as_mut().filter(|url| !url.contains("://")) {
+            server.insert_str(0, "https://");
+        }
+        if let Some(data) = &mut cluster.certificate_authority_data {
+            data.retain(|character| !matches!(character, '\r' | '\n'));
+        }
+        cluster
+            .certificate_authority_data
+            .take_if(|data| data.is_empty());
+        // A placeholder, removed after loading. The library then ignores the environment, where an unparsable proxy
+        // would fail the whole kubeconfig.
         cluster.proxy_url = Some("http://nobody.invalid".to_owned());
     }
     kubeconfig
@@ -156,20 +172,7 @@ fn of_config(error: &KubeconfigError) -> &'static str {
         KubeconfigError::LoadCertificateAuthority(_) | KubeconfigError::ParseCertificates(_) => {
             "certificate-authority-data is not a Base64-encoded PEM certificate"
         }
-        KubeconfigError::LoadClientCertificate(_) => {
-            "client-certificate-data is missing or not Base64"
-        }
-        KubeconfigError::LoadClientKey(_) => "client-key-data is missing or not Base64",
         _ => "it cannot be read",
-    }
-}
-
-fn of_client(error: &kube::Error) -> &'static str {
-    match error {
-        kube::Error::InferKubeconfig(error) => of_config(error),
-        kube::Error::RustlsTls(_) => "cannot create a TLS client from its certificates and its key",
-        kube::Error::Auth(_) => "its token, its password or its credential plugin cannot be used",
-        _ => "cannot create a client from its certificates, keys or token",
     }
 }
 
@@ -291,7 +294,7 @@ mod tests {
             (
                 SERVER.to_owned(),
                 "client-certificate-data: aHVudGVyMg==, client-key-data: aHVudGVyMg==",
-                "certificates and its key",
+                "the client certificate is not",
             ),
         ] {
             let problem = client(
@@ -301,8 +304,27 @@ mod tests {
             )
             .await
             .err()
-            .unwrap();
+            .unwrap()
+            .to_string();
             assert!(problem.contains(expected), "{problem}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_server_without_a_scheme_and_wrapped_base64_are_accepted() {
+        let cluster = r#"server: 'k.example.com:6443', certificate-authority-data: "aHVu\ndGVy\n""#;
+        let loaded = config(kubeconfig(cluster, "token: t")).await.unwrap();
+        assert_eq!(loaded.cluster_url, "https://k.example.com:6443/");
+    }
+
+    #[tokio::test]
+    async fn a_syntax_error_in_the_operators_kubeconfig_is_not_quoted() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "users: [{name: u, user: {token: hunter2").unwrap();
+        let error = own_client(Some(file.path())).await.err().unwrap();
+        assert_eq!(
+            error.to_string(),
+            "--kubeconfig cannot be used: it does not parse as a kubeconfig"
+        );
     }
 }

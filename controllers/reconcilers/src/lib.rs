@@ -50,6 +50,6 @@ mod run;
 
 pub use git_receiver::ReceiverBackend;
 pub use kube_access::{OwnClusterError, fenced_own_client, own_client};
-pub use kube_transport::WriteFence;
+pub use kube_transport::{ClientError, WriteFence};
 pub use run::{Reconcilers, Stop, describe_metrics};
 pub use settings::{KubeConfigPolicy, Settings};

@@ -37,7 +37,7 @@ pub(super) async fn prepare_client(context: &Context, observed: &mut Observed, m
     {
         Ok(made) => *client = Some(made),
         Err(problem) => {
-            observed.connection = Connection::Unusable(KubeConfigError::Invalid(problem));
+            observed.connection = Connection::Unusable(KubeConfigError::Client(problem));
         }
     }
 }

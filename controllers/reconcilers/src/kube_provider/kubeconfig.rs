@@ -4,6 +4,7 @@ use crds::conditions::Reason;
 use kube::config::{AuthInfo, Cluster, Kubeconfig};
 
 use crate::kube_access;
+use crate::kube_transport::ClientError;
 use crate::settings::KubeConfigPolicy;
 
 /// Why a kubeconfig is rejected. Messages contain field names, never values.
@@ -15,6 +16,8 @@ pub(crate) enum KubeConfigError {
     KeyNotFound { secret: String, keys: String },
     #[error("it is not a kubeconfig that can be used: {0}")]
     Invalid(&'static str),
+    #[error("the kubeconfig cannot be used: {0}")]
+    Client(ClientError),
     #[error("it runs a credential plugin ({0}); write a token or a client certificate instead")]
     ExecNotAllowed(&'static str),
     #[error("it sets insecure-skip-tls-verify; write certificate-authority-data instead")]
@@ -31,7 +34,7 @@ impl KubeConfigError {
         match self {
             Self::SecretNotFound(_) => Reason::KubeConfigSecretNotFound,
             Self::KeyNotFound { .. } => Reason::KubeConfigKeyNotFound,
-            Self::Invalid(_) => Reason::KubeConfigInvalid,
+            Self::Invalid(_) | Self::Client(_) => Reason::KubeConfigInvalid,
             Self::ExecNotAllowed(_) => Reason::KubeConfigExecNotAllowed,
             Self::InsecureTlsNotAllowed => Reason::KubeConfigInsecureTlsNotAllowed,
             Self::FileReferenceNotAllowed(_) => Reason::KubeConfigFileReferenceNotAllowed,

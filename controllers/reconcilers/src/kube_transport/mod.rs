@@ -1,12 +1,17 @@
-//! The HTTP stack of every Kubernetes client: the library's own layers, a [`deadline`] and a [`fence`], over two kinds
-//! of connection.
+//! The HTTP stack of every Kubernetes client: the library's own layers, a [`deadline`] and a [`fence`], over a
+//! [`session`] that holds the current [`credential`] and two kinds of connection.
 //!
 //! Watches share the HTTP/2 connections of [`watch_pool`]. Every other request uses those of [`request_pool`], so that
 //! it never queues behind the initial events of a watch.
 
+mod connector;
+mod credential;
 mod deadline;
+mod error;
 mod fence;
+mod plugin;
 mod request_pool;
+mod session;
 #[cfg(test)]
 mod tests;
 mod watch_pool;
@@ -22,41 +27,37 @@ use kube::client::{Body, ClientBuilder, ConfigExt};
 use tower::util::BoxService;
 use tower::{BoxError, ServiceBuilder, ServiceExt};
 
+use connector::Connector;
 use deadline::{Deadline, TimedBody};
+pub use error::ClientError;
 pub use fence::WriteFence;
-use request_pool::RequestPool;
-use watch_pool::{Sent, WatchPool};
+use session::Sessions;
 
 type ResponseBody = UnsyncBoxBody<Bytes, hyper::Error>;
 type Stack = BoxService<Request<Body>, Response<TimedBody>, BoxError>;
 
-/// Returns the builder of a client for a configuration without a proxy.
-pub(crate) fn builder(config: &Config, fence: WriteFence) -> kube::Result<ClientBuilder<Stack>> {
-    let authentication = config.auth_layer()?;
-    let pools = Arc::new((RequestPool::new(config)?, WatchPool::new(config)?));
-    // Below the retries and the authentication, both of which can take long.
-    let send = move |mut request: Request<Body>| {
-        let (pools, fence) = (Arc::clone(&pools), fence.clone());
-        async move {
-            let (requests, watches) = pools.as_ref();
-            if !request.method().is_safe() {
-                return fence.guard(requests.send(request)).await;
-            }
-            if is_watch(&request) {
-                match watches.send(request).await? {
-                    Sent::Answered(response) => return Ok(response),
-                    Sent::NoHttp2(unsent) => request = unsent,
-                }
-            }
-            requests.send(request).await
-        }
+/// Returns the builder of a client for a configuration without a proxy. Runs its credential plugin, if it has one.
+pub(crate) async fn builder(
+    config: &Config,
+    fence: WriteFence,
+) -> Result<ClientBuilder<Stack>, ClientError> {
+    let impersonation = config.extra_headers_layer().map_err(|_| {
+        ClientError::Config("the user that it impersonates contains a control character")
+    })?;
+    let connector = Connector::new(config, connector::system_resolver())?;
+    let sessions = Arc::new(Sessions::new(&config.auth_info, connector).await?);
+    let auth_provider = plugin::auth_provider(config).await?;
+    // The fence is below the retries and the renewal of the credential, both of which can take long.
+    let send = move |request: Request<Body>| {
+        let (sessions, fence) = (Arc::clone(&sessions), fence.clone());
+        async move { sessions.current().await?.send(request, &fence).await }
     };
     let stack = ServiceBuilder::new()
         .layer_fn(Deadline)
         .layer(config.base_uri_layer())
         .retry(RetryPolicy::server_retry())
-        .option_layer(authentication)
-        .layer(config.extra_headers_layer()?)
+        .option_layer(auth_provider)
+        .layer(impersonation)
         .service_fn(send);
     Ok(ClientBuilder::new(stack.boxed(), &config.default_namespace))
 }

@@ -9,44 +9,45 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use http::{Request, Response};
 use http_body_util::BodyExt;
-use hyper_util::client::legacy::{self, ResponseFuture};
+use hyper_timeout::TimeoutConnector;
+use hyper_util::client::legacy;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use kube::Config;
-use kube::client::{Body, ConfigExt};
+use kube::client::Body;
 use tokio::time::Instant;
 use tower::BoxError;
 
 use super::ResponseBody;
+use super::connector::{Connector, Https};
 
 /// Shorter than the time in which a watch notices a silent connection, so that the requests after that get new ones.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A request that is abandoned sooner says nothing about its connection.
 const MIN_SILENCE: Duration = Duration::from_secs(2);
 
-/// A hyper client, whose connector type belongs to the Kubernetes library.
-type Client = Box<dyn Fn(Request<Body>) -> ResponseFuture + Send + Sync>;
+type Client = legacy::Client<TimeoutConnector<Https>, Body>;
 
 /// The connections to one API server.
 pub(super) struct RequestPool {
     client: ArcSwap<Client>,
-    new_client: Box<dyn Fn() -> Client + Send + Sync>,
+    connector: TimeoutConnector<Https>,
+}
+
+fn new_client(connector: &TimeoutConnector<Https>) -> Arc<Client> {
+    let client = legacy::Client::builder(TokioExecutor::new())
+        .pool_timer(TokioTimer::new())
+        .pool_idle_timeout(IDLE_TIMEOUT)
+        .build(connector.clone());
+    Arc::new(client)
 }
 
 impl RequestPool {
-    pub(super) fn new(config: &Config) -> kube::Result<Self> {
-        let mut connector = hyper_timeout::TimeoutConnector::new(config.rustls_https_connector()?);
-        connector.set_connect_timeout(config.connect_timeout);
-        let new_client = move || -> Client {
-            let client = legacy::Client::builder(TokioExecutor::new())
-                .pool_timer(TokioTimer::new())
-                .pool_idle_timeout(IDLE_TIMEOUT)
-                .build(connector.clone());
-            Box::new(move |request| client.request(request))
-        };
-        Ok(Self {
-            client: ArcSwap::from_pointee(new_client()),
-            new_client: Box::new(new_client),
-        })
+    pub(super) fn new(connector: &Connector) -> Self {
+        let mut limited = TimeoutConnector::new(connector.offering(&[]));
+        limited.set_connect_timeout(connector.timeout);
+        Self {
+            client: ArcSwap::new(new_client(&limited)),
+            connector: limited,
+        }
     }
 
     pub(super) async fn send(
@@ -57,7 +58,7 @@ impl RequestPool {
             pool: self,
             since: Some(Instant::now()),
         };
-        let response = self.client.load_full()(request).await?;
+        let response = self.client.load_full().request(request).await?;
         unanswered.since = None;
         Ok(response.map(BodyExt::boxed_unsync))
     }
@@ -75,7 +76,7 @@ impl Drop for Unanswered<'_> {
             .since
             .is_some_and(|since| since.elapsed() >= MIN_SILENCE)
         {
-            self.pool.client.store(Arc::new((self.pool.new_client)()));
+            self.pool.client.store(new_client(&self.pool.connector));
         }
     }
 }

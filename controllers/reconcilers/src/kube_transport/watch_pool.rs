@@ -10,17 +10,15 @@ use std::time::Duration;
 use http::{Request, Response, Uri};
 use http_body_util::BodyExt;
 use hyper::client::conn::http2::{self, SendRequest};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use kube::Config;
-use kube::client::{Body, ConfigExt};
-use rustls::pki_types::ServerName;
-use tokio::net::TcpStream;
+use hyper_util::client::legacy::connect::Connection as _;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use kube::client::Body;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
-use tokio_rustls::TlsConnector;
-use tower::BoxError;
+use tower::{BoxError, ServiceExt};
 
 use super::ResponseBody;
+use super::connector::{Connector, Https};
 
 /// The most watches on one connection. It is also the API server's default limit.
 const MAX_STREAMS: u32 = 100;
@@ -36,9 +34,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The connections to one API server.
 pub(super) struct WatchPool {
     server: Uri,
-    /// The name in the server's certificate, if it is not the host.
-    server_name: Option<String>,
-    tls: TlsConnector,
+    connector: Https,
     /// Stays locked while a connection is opened, so that watches that start together share it.
     state: Mutex<State>,
 }
@@ -64,19 +60,16 @@ pub(super) enum Sent {
 }
 
 impl WatchPool {
-    pub(super) fn new(config: &Config) -> kube::Result<Self> {
-        let mut tls = config.rustls_client_config()?;
-        tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        let state = match config.cluster_url.scheme_str() {
+    pub(super) fn new(connector: &Connector) -> Self {
+        let state = match connector.server.scheme_str() {
             Some("https") => State::Http2(Vec::new()),
             _ => State::Http1Only,
         };
-        Ok(Self {
-            server: config.cluster_url.clone(),
-            server_name: config.tls_server_name.clone(),
-            tls: Arc::new(tls).into(),
+        Self {
+            server: connector.server.clone(),
+            connector: connector.offering(&["h2", "http/1.1"]),
             state: Mutex::new(state),
-        })
+        }
     }
 
     /// Sends a request over a connection with a free stream, which stays taken until the response is dropped.
@@ -137,13 +130,8 @@ impl WatchPool {
     }
 
     async fn connect(&self) -> Result<Option<Connection>, BoxError> {
-        let name = self.server_name.as_deref().unwrap_or(self.host());
-        let name = ServerName::try_from(name.to_owned())?;
-        let port = self.server.port_u16().unwrap_or(443);
-        let socket = TcpStream::connect((self.host(), port)).await?;
-        socket.set_nodelay(true)?;
-        let stream = self.tls.connect(name, socket).await?;
-        if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
+        let stream = self.connector.clone().oneshot(self.server.clone()).await?;
+        if !stream.connected().is_negotiated_h2() {
             return Ok(None);
         }
         let (sender, mut dispatch) = http2::Builder::new(TokioExecutor::new())
@@ -154,7 +142,7 @@ impl WatchPool {
             .initial_connection_window_size(CONNECTION_WINDOW)
             .max_concurrent_reset_streams(MAX_STREAMS as usize)
             .initial_max_send_streams(0)
-            .handshake(TokioIo::new(stream))
+            .handshake(stream)
             .await?;
         // The server's limit comes with its first frame, for which hyper has no notification.
         while dispatch.current_max_send_streams() == 0 {

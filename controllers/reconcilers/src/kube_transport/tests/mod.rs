@@ -1,5 +1,7 @@
 //! The transport against a real API server, behind a forwarder that counts and cuts connections.
 
+mod kubeconfigs;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -39,8 +41,8 @@ async fn config(kubeconfig: &testkit::Kubeconfig) -> Result<Config> {
     Ok(config)
 }
 
-fn config_maps(config: &Config) -> Result<Api<ConfigMap>> {
-    let client = super::builder(config, WriteFence::default())?.build();
+async fn config_maps(config: &Config) -> Result<Api<ConfigMap>> {
+    let client = super::builder(config, WriteFence::default()).await?.build();
     Ok(Api::namespaced(client, "default"))
 }
 
@@ -74,9 +76,9 @@ fn watches_share_connections_without_stalling_each_other() -> Result<()> {
     let forwarder = Forwarder::to(&control_plane.url())?;
     runtime()?.block_on(async {
         let mut config = config(control_plane.admin()).await?;
-        let direct = config_maps(&config)?;
+        let direct = config_maps(&config).await?;
         config.cluster_url = forwarder.url().parse()?;
-        let api = config_maps(&config)?;
+        let api = config_maps(&config).await?;
         let mut watches = try_join_all((0..25).map(|_| watch(&api))).await?;
 
         // While one watch is read, the windows of the others are full.
@@ -113,7 +115,7 @@ fn a_server_without_http2_is_watched_too() -> Result<()> {
     let token = admin.run(&["create", "token", "reader"])?;
     let proxy = WatchProxy::start(&control_plane, token.trim())?;
     runtime()?.block_on(async {
-        let api = config_maps(&config(proxy.kubeconfig()).await?)?;
+        let api = config_maps(&config(proxy.kubeconfig()).await?).await?;
         let mut watches = try_join_all([watch(&api), watch(&api)]).await?;
         create(&api, "first", 1).await?;
         for watch in &mut watches {
@@ -132,7 +134,7 @@ fn a_connection_that_falls_silent_fails_its_watch() -> Result<()> {
         let mut server = TcpStream::connect(server.as_str()).await?;
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         config.cluster_url = format!("https://{}", listener.local_addr()?).parse()?;
-        let api = config_maps(&config)?;
+        let api = config_maps(&config).await?;
         // Both sockets stay open, but bytes are forwarded only until the watch has started.
         let mut client = None;
         let forward = async {
@@ -179,7 +181,7 @@ fn silent_connections_cost_one_request() -> Result<()> {
         config.cluster_url = format!("https://{}", listener.local_addr()?).parse()?;
         let (silence, mut tasks) = (CancellationToken::new(), JoinSet::new());
         tasks.spawn(relay(listener, server, silence.clone()));
-        let api = config_maps(&config)?;
+        let api = config_maps(&config).await?;
         let open_several = || try_join_all((0..4).map(|_| api.get_opt("none")));
         open_several().await?;
 
@@ -198,7 +200,7 @@ fn a_request_without_a_response_times_out() -> Result<()> {
         let mut config = Config::new(format!("http://{}", listener.local_addr()?).parse()?);
         config.connect_timeout = None;
         tokio::time::pause();
-        let error = config_maps(&config)?.get("any").await.unwrap_err();
+        let error = config_maps(&config).await?.get("any").await.unwrap_err();
         assert!(error.to_string().contains("timed out after"), "{error}");
         Ok(())
     })
@@ -216,7 +218,9 @@ fn a_closed_fence_stops_every_write_and_no_read() -> Result<()> {
     runtime()?.block_on(async {
         let lease = Arc::new(Lease(AtomicBool::new(true)));
         let config = config(control_plane.admin()).await?;
-        let client = super::builder(&config, WriteFence::new(lease.clone()))?.build();
+        let client = super::builder(&config, WriteFence::new(lease.clone()))
+            .await?
+            .build();
         let api: Api<ConfigMap> = Api::namespaced(client, "default");
         create(&api, "first", 1).await?;
         let before = api.get("first").await?;
