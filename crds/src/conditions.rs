@@ -81,6 +81,8 @@ words! {
         InvalidConfig = "InvalidConfig",
         /// A prerequisite is not met yet.
         Blocked = "Blocked",
+        /// A bug in the operator interrupted the reconcile, which is retried.
+        InternalError = "InternalError",
         // GitProvider and GitReceiver.
         /// The Secret does not exist.
         SecretNotFound = "SecretNotFound",

@@ -1,4 +1,4 @@
-//! The subcommand `upgrade-crds`, which the chart runs before an upgrade because Helm never updates CRDs.
+//! The subcommand `upgrade-crds`, which the chart runs before an upgrade or a reinstallation.
 //!
 //! The API server drops every field that a CRD does not declare. A CRD is therefore replaced only by one that has all
 //! of its versions and fields.

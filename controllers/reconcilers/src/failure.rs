@@ -21,6 +21,9 @@ pub(crate) enum Failure {
     /// A task of this crate has stopped because the process is shutting down.
     #[error("{0} has stopped because the process is shutting down")]
     Stopped(&'static str),
+    /// The reconcile panicked. The panic's message is dropped, because it may quote a secret.
+    #[error("the reconcile panicked")]
+    Panicked,
 }
 
 impl Failure {
@@ -30,7 +33,7 @@ impl Failure {
             Self::Api { source, .. } => {
                 matches!(&**source, kube::Error::Api(status) if status.is_forbidden())
             }
-            Self::FleetGone(_) | Self::Json(_) | Self::Stopped(_) => false,
+            Self::FleetGone(_) | Self::Json(_) | Self::Stopped(_) | Self::Panicked => false,
         }
     }
 

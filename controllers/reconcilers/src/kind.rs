@@ -174,8 +174,8 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
                 tracing::warn!(kind = K::NAME, %place, "cannot reconcile: {}", chain(&failure));
                 Some(self.back_off(&place, failures))
             }
-            Err(error) => {
-                tracing::error!(kind = K::NAME, %place, %error, "a reconcile panicked");
+            Err(_) => {
+                tracing::error!(kind = K::NAME, %place, "a reconcile panicked");
                 Some(self.back_off(&place, failures))
             }
         };

@@ -14,6 +14,7 @@ mod place;
 mod first_pass;
 mod follow;
 mod kind;
+mod panics;
 mod routes;
 mod schedule;
 

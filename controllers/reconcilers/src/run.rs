@@ -36,6 +36,7 @@ use crate::git_receiver::{self, ReceiverBackend, WebhookPaths};
 use crate::git_target::observers::{self, Observers};
 use crate::kind;
 use crate::metrics::DroppedEvents;
+use crate::panics::PanicReporter;
 use crate::routes::{self, Inboxes, Wake, Wakes};
 use crate::settings::Settings;
 use crate::{
@@ -220,11 +221,11 @@ impl Reconcilers {
                 while events.join_next().await.is_some() {}
             }
             Some(ended) => {
-                let cause = ended
-                    .err()
-                    .map(|error| error.to_string())
-                    .unwrap_or_default();
-                tracing::error!(cause, "a reconciler task exited; stopping the reconcilers");
+                let panicked = ended.is_err();
+                tracing::error!(
+                    panicked,
+                    "a reconciler task exited; stopping the reconcilers"
+                );
             }
         }
         tasks.shutdown().await;
@@ -338,27 +339,34 @@ async fn reconcile_everything(
     }
     context.checkpoints.restored.cancelled().await;
     context.stores_ready.cancel();
-    let git_providers = Arc::new(git_provider::GitProviders(Arc::clone(&context)));
+    let reporter = PanicReporter::new(&context);
+    let shared = || Arc::clone(&context);
     let stores = &context.stores;
+    let git_providers =
+        Arc::new(reporter.guard(git_provider::GitProviders(shared()), Wake::GitProvider));
     let git_receivers = Arc::new(FirstPass::new(
-        git_receiver::GitReceivers(Arc::clone(&context)),
+        reporter.guard(git_receiver::GitReceivers(shared()), Wake::GitReceiver),
         places(stores.git_receivers.state()),
     ));
     let git_branches = Arc::new(FirstPass::new(
-        git_branch::GitBranches(Arc::clone(&context)),
+        reporter.guard(git_branch::GitBranches(shared()), Wake::GitBranch),
         places(stores.git_branches.state()),
     ));
     let kube_providers = Arc::new(FirstPass::new(
-        kube_provider::KubeProviders(Arc::clone(&context)),
+        reporter.guard(kube_provider::KubeProviders(shared()), Wake::KubeProvider),
         places(stores.kube_providers.state()),
     ));
-    let cluster_rules = Arc::new(watch_rule::ClusterWatchRules(Arc::clone(&context)));
+    let cluster_rules = Arc::new(reporter.guard(
+        watch_rule::ClusterWatchRules(shared()),
+        Wake::ClusterWatchRule,
+    ));
     let git_targets = Arc::new(FirstPass::new(
-        git_target::GitTargets(Arc::clone(&context)),
+        reporter.guard(git_target::GitTargets(shared()), Wake::GitTarget),
         places(stores.git_targets.state()),
     ));
-    let claims = Arc::new(applier_claim::ApplierClaims(Arc::clone(&context)));
-    let watch_rules = Arc::new(watch_rule::WatchRules(Arc::clone(&context)));
+    let claims =
+        Arc::new(reporter.guard(applier_claim::ApplierClaims(shared()), Wake::ApplierClaim));
+    let watch_rules = Arc::new(reporter.guard(watch_rule::WatchRules(shared()), Wake::WatchRule));
     let first_pass = async {
         git_receivers.finished().await;
         git_branches.finished().await;
