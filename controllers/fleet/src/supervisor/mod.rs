@@ -452,8 +452,8 @@ impl Fleet {
         let Some(who) = self.who.remove(&id) else {
             return;
         };
-        if let Some(error) = &broke_down {
-            tracing::error!(?who, %error, "an actor crashed");
+        if broke_down.is_some() {
+            tracing::error!(?who, "an actor crashed");
         }
         match who {
             ActorKey::Branch(key) => self.branch_ended(key),

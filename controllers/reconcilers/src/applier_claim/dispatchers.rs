@@ -108,8 +108,8 @@ pub(crate) async fn run(Starts(mut starts): Starts, stop: Stop) {
                 tasks.spawn(dispatcher.run(stop.orders.clone(), stop.reports.clone()));
             }
             Some(ended) = tasks.join_next() => {
-                if let Err(error) = ended {
-                    tracing::error!(%error, "a dispatcher panicked; the claim's next reconcile starts another");
+                if ended.is_err() {
+                    tracing::error!("a dispatcher panicked; the claim's next reconcile starts another");
                 }
             }
         }

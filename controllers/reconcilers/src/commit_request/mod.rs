@@ -71,8 +71,8 @@ pub(crate) async fn run(context: Arc<Context>, metrics: Metrics, stop: Stop) {
             tokio::select! {
                 Ok(()) = wanted.changed() => {}
                 Some(ended) = servers.join_next() => {
-                    if let Some(error) = ended.err().filter(|error| error.is_panic()) {
-                        tracing::error!(%error, "a CommitRequest server panicked");
+                    if ended.is_err_and(|error| error.is_panic()) {
+                        tracing::error!("a CommitRequest server panicked");
                         return;
                     }
                 }

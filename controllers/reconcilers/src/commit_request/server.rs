@@ -20,6 +20,7 @@ use super::{Metrics, status};
 use crate::context::Context;
 use crate::failure::has_code;
 use crate::follow::relisting_watcher;
+use crate::panics;
 use crate::place::NamespacedName;
 use crate::routes::Wake;
 
@@ -145,14 +146,14 @@ impl Server {
         loop {
             tokio::select! {
                 Some(ended) = tasks.join_next() => {
-                    if let Err(error) = ended {
-                        tracing::error!(%error, "the task of a CommitRequest panicked");
+                    if ended.is_err() {
+                        tracing::error!("the task of a CommitRequest panicked");
                     }
                 }
                 Some((index, event)) = events.next() => match event {
                     Ok(event) => {
                         if let Some(request) = scopes.entry(index).or_default().apply(event) {
-                            tasks.spawn(Arc::clone(&server).serve(request));
+                            tasks.spawn(Arc::clone(&server).supervise(request));
                         }
                     }
                     Err(error) => {
@@ -161,6 +162,26 @@ impl Server {
                     }
                 },
                 else => return,
+            }
+        }
+    }
+
+    /// Serves one request. After a panic it is resumed, as after a restart.
+    async fn supervise(self: Arc<Self>, latest: watch::Receiver<Arc<CommitRequest>>) {
+        while panics::catch(Arc::clone(&self).serve(latest.clone()))
+            .await
+            .is_none()
+        {
+            let request = Arc::clone(&latest.borrow());
+            Box::pin(panics::report_on_request(
+                &self.api(&request),
+                &request.name_any(),
+                self.context.wall(),
+            ))
+            .await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            if latest.has_changed().is_err() {
+                return;
             }
         }
     }

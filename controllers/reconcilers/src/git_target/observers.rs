@@ -122,8 +122,8 @@ pub(crate) async fn run(Starts(mut starts): Starts, stop: CancellationToken) {
             () = stop.cancelled() => return tasks.shutdown().await,
             Some(observer) = starts.recv() => drop(tasks.spawn(observer.run())),
             Some(ended) = tasks.join_next() => {
-                if let Err(error) = ended {
-                    tracing::error!(%error, "an observer panicked; the target's next reconcile starts another");
+                if ended.is_err() {
+                    tracing::error!("an observer panicked; the target's next reconcile starts another");
                 }
             }
         }

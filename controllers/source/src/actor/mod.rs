@@ -343,7 +343,7 @@ impl Actor {
 
     /// A task that panics is a broken invariant; its watch starts again with the next round of discovery.
     fn failed(&mut self, error: &JoinError) {
-        tracing::error!(source = %self.key, %error, "a task of the source ended unexpectedly");
+        tracing::error!(source = %self.key, "a task of the source ended unexpectedly");
         match self.watches.remove(&error.id()) {
             Some(key) => self.state.broke(&key, (self.clock)().wall),
             None => self.discovering = false,
