@@ -1,11 +1,12 @@
 //! Reduces audit events (`audit.k8s.io/v1`) to facts. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use model::{Identity, TypeId};
 
 use crate::fact::{Action, Fact, Micros, SECOND, micros, whole_second};
 use crate::json::Json;
+use crate::parameters::Parameters;
 
 const DISPLAY_NAME_KEY: &str = "configbutler.ai/claims/display-name";
 const EMAIL_KEY: &str = "configbutler.ai/claims/email";
@@ -152,7 +153,7 @@ struct Event<'a> {
     name: String,
     stage: String,
     code: u16,
-    parameters: BTreeMap<String, String>,
+    parameters: Parameters,
     user_agent: Json<'a>,
     user: Json<'a>,
     impersonated: Json<'a>,
@@ -164,7 +165,11 @@ struct Event<'a> {
 }
 
 fn extract(event: Json<'_>, routing: Routing<'_>, uid_cap: usize) -> Extracted {
-    let event = Event::read(event);
+    let mut event = Event::read(event);
+    if event.is_dry_run().is_none() {
+        // Without its response, the request is weak evidence that any identified request overrules.
+        event.response = Json::default();
+    }
     let fact = event.admit().and_then(|()| event.fact(routing, uid_cap));
     let without_uids = match fact.as_ref().map(|fact| &fact.action) {
         Ok(Action::DeleteCollection { uids: None, .. }) => {
@@ -223,13 +228,6 @@ impl<'a> Event<'a> {
                 "name",
             ])
             .map(Json::string);
-        let uri = uri.string();
-        let (_, parameters) = uri.split_once('?').unwrap_or_default();
-        // Of a repeated parameter the API server takes the first value.
-        let mut first_values = BTreeMap::new();
-        for (key, value) in url::form_urlencoded::parse(parameters.as_bytes()).into_owned() {
-            first_values.entry(key).or_insert(value);
-        }
         Self {
             labels: Labels {
                 group,
@@ -242,7 +240,7 @@ impl<'a> Event<'a> {
             name,
             stage: stage.string(),
             code: status.get("code").parse().unwrap_or(200),
-            parameters: first_values,
+            parameters: Parameters::of(&uri.string()),
             user_agent,
             user,
             impersonated,
@@ -254,22 +252,41 @@ impl<'a> Event<'a> {
         }
     }
 
+    fn deletes(&self) -> bool {
+        matches!(self.labels.verb.as_str(), "delete" | "deletecollection")
+    }
+
+    /// Returns whether the API server took a successful request as a dry run; `None` if the event does not show it.
+    ///
+    /// A successful request has no `dryRun` value but `All`, so the presence of one decides.
+    fn is_dry_run(&self) -> Option<bool> {
+        let in_query = self.parameters.get("dryRun").is_some();
+        if !self.deletes() {
+            // A write that was a dry run after all returns no new resourceVersion, like one that changed nothing.
+            Some(in_query)
+        } else if self.request.is_present() {
+            // With a body, even an empty object, the options in the query are ignored.
+            Some(self.request.get("dryRun").elements().next().is_some())
+        } else if self.response.is_present() && !self.parameters.exceeds_limit {
+            Some(in_query)
+        } else {
+            // There may have been a body that the event omits.
+            None
+        }
+    }
+
     /// Admits only requests that were persisted.
     fn admit(&self) -> Result<(), Dropped> {
         let verb = self.labels.verb.as_str();
-        let deletes = matches!(verb, "delete" | "deletecollection");
         if !matches!(self.subresource.as_str(), "" | "scale") {
             Err(Dropped::Subresource)
         } else if self.stage != "ResponseComplete" {
             Err(Dropped::Stage)
-        } else if !deletes && !matches!(verb, "create" | "update" | "patch") {
+        } else if !self.deletes() && !matches!(verb, "create" | "update" | "patch") {
             Err(Dropped::ReadOnly)
         } else if self.code >= 300 {
             Err(Dropped::Failed)
-        } else if self.parameters.contains_key("dryRun")
-            // A delete carries its options in the body.
-            || (deletes && self.request.get("dryRun").elements().next().is_some())
-        {
+        } else if self.is_dry_run() == Some(true) {
             Err(Dropped::DryRun)
         } else {
             Ok(())
@@ -357,10 +374,13 @@ impl<'a> Event<'a> {
             };
         }
         let named = self.parameters.get("fieldManager");
-        let manager = named.filter(|name| !name.is_empty()).cloned().or_else(|| {
-            let agent = self.user_agent.string();
-            agent.split('/').next().map(str::to_owned)
-        });
+        let manager = named
+            .filter(|name| !name.is_empty())
+            .map(str::to_owned)
+            .or_else(|| {
+                let agent = self.user_agent.string();
+                agent.split('/').next().map(str::to_owned)
+            });
         Ok(Action::Patch {
             manager: manager.and_then(bounded).unwrap_or_default(),
             scale: self.subresource == "scale",
@@ -385,8 +405,8 @@ impl<'a> Event<'a> {
         }
         let narrowed = ["fieldSelector", "limit", "continue"]
             .iter()
-            .any(|key| self.parameters.contains_key(*key));
-        let selector = self.parameters.get("labelSelector").cloned();
+            .any(|key| self.parameters.get(key).is_some());
+        let selector = self.parameters.get("labelSelector").map(str::to_owned);
         Ok(Action::DeleteCollection {
             uids,
             label_selector: bounded(selector.unwrap_or_default()).filter(|_| !narrowed),

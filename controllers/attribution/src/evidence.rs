@@ -91,7 +91,7 @@ pub(crate) fn weigh<'a>(query: &Query, facts: &[&'a Fact], window: Micros) -> Ev
         }
         return if is_likely(query, first) {
             Evidence::Found(first, tier(first), Strength::Likely)
-        } else if not_later(query, first) {
+        } else if not_later(query, first) && !was_just_applied(query) {
             Evidence::Found(first, tier(first), Strength::Weak)
         } else {
             Evidence::Absent
@@ -115,6 +115,16 @@ pub(crate) fn weigh<'a>(query: &Query, facts: &[&'a Fact], window: Micros) -> Ev
 /// Checks that the request did not start after the change was seen.
 fn not_later(query: &Query, fact: &Fact) -> bool {
     fact.started_at <= query.seen_at.saturating_add(TOLERANCE)
+}
+
+/// Checks whether a server-side apply may have made the change. One with a YAML body has no audit event that could
+/// contradict a request that changed nothing.
+fn was_just_applied(query: &Query) -> bool {
+    let Observed::Write { managers } = &query.observed else {
+        return false;
+    };
+    let since = whole_second(query.seen_at.saturating_sub(TOLERANCE));
+    (managers.iter()).any(|entry| entry.applies && entry.time.is_some_and(|time| time >= since))
 }
 
 fn wrote_version(query: &Query, fact: &Fact) -> bool {

@@ -15,7 +15,9 @@ impl<'a> Json<'a> {
         let mut found = [Self::default(); N];
         let mut values = self.inside('{');
         while let (Some(key), Some(value)) = (values.next(), values.next()) {
-            let key = key.0.trim_matches('"');
+            // A patch may spell a key with escapes.
+            let unescaped = key.0.contains('\\').then(|| key.string());
+            let key = unescaped.as_deref().unwrap_or(key.0.trim_matches('"'));
             if let Some(at) = keys.iter().position(|wanted| *wanted == key) {
                 found[at] = value;
             }

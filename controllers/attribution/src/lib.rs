@@ -13,6 +13,7 @@ mod index;
 mod json;
 mod labels;
 mod metrics;
+mod parameters;
 mod query;
 mod resolver;
 

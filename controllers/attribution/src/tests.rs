@@ -111,6 +111,24 @@ async fn a_patch_that_changed_nothing_is_never_credited_even_when_its_event_come
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_apply_without_an_audit_event_is_not_credited_to_a_patch_that_changed_nothing() {
+    let unconfirmed = [event("ben", "patch", 50, object("7"))];
+    for (applied_at, expected) in [(0, "nobody"), (-60_000, "ben")] {
+        let mut applied = object("7");
+        applied["metadata"]["managedFields"] =
+            json!([{"manager": "ann-tool", "operation": "Apply", "time": time(applied_at)}]);
+        let found = author(query(&applied, false, false), &unconfirmed, &[]).await;
+        assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn a_key_with_escapes_is_the_same_key() {
+    let patch = crate::json::Json(r#"{"metadata": "first", "met\u0061data": "last"}"#);
+    assert_eq!(patch.get("metadata").string(), "last");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_old_scale_entry_does_not_confirm_a_later_scale_that_changed_nothing() {
     let mut scaled = object("7");
     scaled["metadata"]["managedFields"] = json!([{"manager": "ben-tool", "subresource": "scale"}]);

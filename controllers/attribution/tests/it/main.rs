@@ -1,6 +1,8 @@
 //! The resolver against what real API servers emit, as `cargo xtask capture` recorded it.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
+mod requests;
+
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
