@@ -35,6 +35,11 @@ rules:
   #     - group: ""
   #       resources: [secrets]
 
+  # An apply with a YAML body has no audit event at a level that records bodies. List the users of such clients here.
+  # - level: Metadata
+  #   verbs: [patch]
+  #   users: [system:serviceaccount:ci:deployer]
+
   # The response body carries the uid and resourceVersion that tie a request to a change.
   - level: RequestResponse
     verbs: [create, update, patch, delete, deletecollection]

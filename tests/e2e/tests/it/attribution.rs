@@ -22,6 +22,8 @@ use testkit::oidc::{AUDIENCE, Issuer};
 use testkit::redis::{self, Redis};
 use testkit::{ControlPlane, Kubeconfig, Kubectl, Person, Workbench, wait};
 
+use crate::manual::{ATTRIBUTION, example};
+
 const OPERATOR: &str = "GitOps Reverser";
 const UNRESOLVED: &str = "unknown (attribution unresolved)";
 const SECRET_VALUE: &str = "cGxvdmVyLTkxYzQtc2VjcmV0LXZhbHVl";
@@ -159,15 +161,10 @@ fn marked_by(change: &Change) -> Option<&str> {
     change.what.rsplit_once('=').map(|(author, _)| author)
 }
 
+/// Returns a configuration with the claim mappings of the manual.
 fn authentication_config(issuer: &Issuer) -> String {
-    let extra = |key: &str, claim: &str| json!({"key": format!("configbutler.ai/claims/{key}"), "valueExpression": format!("claims.{claim}")});
-    let jwt = json!({
-        "issuer": {"url": issuer.server.url(), "audiences": [AUDIENCE], "certificateAuthority": issuer.server.authority()},
-        "claimMappings": {
-            "username": {"claim": "sub", "prefix": "oidc:"},
-            "extra": [extra("display-name", "name"), extra("email", "email")],
-        },
-    });
+    let mut jwt: Value = serde_yaml::from_str(example(ATTRIBUTION, "claimMappings")).unwrap();
+    jwt["issuer"] = json!({"url": issuer.server.url(), "audiences": [AUDIENCE], "certificateAuthority": issuer.server.authority()});
     let kind = "AuthenticationConfiguration";
     json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": kind, "jwt": [jwt]}).to_string()
 }
@@ -211,6 +208,12 @@ fn concurrent_users(edits: usize) {
         Ok(kubeconfig)
     };
     let olga = oidc(json!({"sub": "1", "name": "Olga Novak", "email": "olga@example.com"}));
+    for claims in [
+        json!({"sub": "2"}),
+        json!({"sub": "3", "name": null, "email": ""}),
+    ] {
+        oidc(claims).expect("a token without a name or an email logs in");
+    }
     let robot = cluster.service_account(TEAM, "robot", None);
     let users = [
         User::named(&stage, "ann"),

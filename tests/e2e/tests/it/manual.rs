@@ -8,6 +8,7 @@ use anyhow::{Result, ensure};
 use e2e::stage::{GIT_PASSWORD, GIT_USER};
 use testkit::{Kubeconfig, Workbench, tools};
 
+pub(crate) const ATTRIBUTION: &str = include_str!("../../../../docs/attribution.md");
 pub(crate) const INSTALL: &str = include_str!("../../../../docs/install.md");
 pub(crate) const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
 

@@ -9,11 +9,10 @@ use super::folder::Folder;
 use super::load::Load;
 use super::pods;
 use super::site::{NEXT_TAG, RELEASE, Site, TRUST_VALUES};
-use crate::manual::{INSTALL, blocks, example};
+use crate::manual::{ATTRIBUTION, INSTALL, blocks, example};
 use crate::tutorial;
 
 const README: &str = include_str!("../../../../../README.md");
-const ATTRIBUTION: &str = include_str!("../../../../../docs/attribution.md");
 const UPGRADING: &str = include_str!("../../../../../docs/upgrading.md");
 
 const ADMIN: &str = "kubernetes-super-admin";
@@ -61,6 +60,8 @@ fn set_up_attribution(site: &Site) -> Result<()> {
     site.terminal
         .run(example(ATTRIBUTION, "attribution.enabled=true"))?;
     site.terminal.run(example(ATTRIBUTION, "mkdir audit"))?;
+    let mode = site.terminal.run("stat -c %a audit/tls.key")?;
+    ensure!(mode.trim() == "600", "the private key has mode {mode}");
     pods::settled_leader(site)?;
     let flags = example(ATTRIBUTION, "--audit-policy-file");
     let flags = flags.replace(
@@ -127,7 +128,7 @@ pub(super) fn reinstall(site: &Site, load: &mut Load) -> Result<()> {
 
     let options = site.values_options(&values)?;
     site.terminal
-        .run(&format!("{} {options}", helm_install(INSTALL)))?;
+        .run(&format!("{} --skip-crds {options}", helm_install(INSTALL)))?;
     ensure!(claim()? == first_claim, "the claim was replaced");
     load.sync(false)?;
     site.kubectl("wait namespace/stuck --for=delete --timeout=2m")
