@@ -31,7 +31,8 @@ deploymentStrategy:
   rollingUpdate: {}
 
 crds:
-  # -- Update the CRDs in a Job before each upgrade. Needs rbac.create.
+  # -- Update the CRDs in a Job before each upgrade, and before an installation over those of another version.
+  # Needs rbac.create.
   upgrade: true
   # -- Time after which that Job fails, including the image pull. Keep it below Helm's --timeout (5m).
   activeDeadlineSeconds: 240
@@ -41,7 +42,7 @@ crds:
 # -- Use the node's network, for a control plane that cannot reach Pod addresses. Needs another servers.api port.
 hostNetwork: false
 
-# -- Leave user and group IDs to OpenShift: true, false, or auto to detect it.
+# -- Leave user and group IDs to OpenShift, and scrape with a token that it accepts: true, false, or auto to detect it.
 openShift: auto
 
 networkPolicy:
@@ -303,6 +304,9 @@ monitoring:
     path: /metrics
     # -- Replaces the tlsConfig that follows from servers.metrics.tls.
     tlsConfig: {}
+    # -- The token for servers.metrics.tls, such as {credentials: {name: SECRET, key: token}}. Empty is the token of
+    # Prometheus itself or, on OpenShift, one that the chart creates.
+    authorization: {}
   prometheusRule:
     enabled: false
     # -- Defaults to the release namespace.

@@ -76,3 +76,30 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- $suffix := ternary "api-cert" "api-tls" (eq .Values.tls.mode "cert-manager") }}
 {{- default (printf "%s-%s" (include "gitops-reverser.fullname" .) $suffix) .Values.tls.secretName }}
 {{- end }}
+
+{{/* Not empty on OpenShift. */}}
+{{- define "gitops-reverser.onOpenShift" -}}
+{{- $openShift := toString .Values.openShift }}
+{{- if or (eq $openShift "true") (and (eq $openShift "auto") (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}yes{{ end }}
+{{- end }}
+
+{{/* The name of the ServiceAccount and token Secret that the chart creates for the ServiceMonitor; empty without them. */}}
+{{- define "gitops-reverser.scraper" -}}
+{{- $monitor := .Values.monitoring.serviceMonitor }}
+{{- if and $monitor.enabled (not $monitor.authorization) .Values.servers.metrics.tls.enabled .Values.rbac.create (include "gitops-reverser.onOpenShift" .) }}
+{{- include "gitops-reverser.fullname" . }}-scraper
+{{- end }}
+{{- end }}
+
+{{/* Not empty when the cluster has CRDs of another version of this chart. Always empty without a cluster. */}}
+{{- define "gitops-reverser.crdsDiffer" -}}
+{{- $found := false }}
+{{- $differ := false }}
+{{- range $path, $_ := .Files.Glob "crds/*.yaml" }}
+{{- $ours := $.Files.Get $path | fromYaml }}
+{{- $installed := lookup $ours.apiVersion $ours.kind "" $ours.metadata.name }}
+{{- $found = or $found (not (empty $installed)) }}
+{{- $differ = or $differ (ne (dig "spec" "versions" list $installed | toJson) (toJson $ours.spec.versions)) }}
+{{- end }}
+{{- if and $found $differ }}yes{{ end }}
+{{- end }}

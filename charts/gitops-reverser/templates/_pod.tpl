@@ -1,8 +1,7 @@
 {{/* A security context. OpenShift assigns user and group IDs itself, so the chart's default ID is left out there. */}}
 {{- define "gitops-reverser.securityContext" -}}
 {{- $context := deepCopy (default dict .context) }}
-{{- $openShift := toString .root.Values.openShift }}
-{{- if or (eq $openShift "true") (and (eq $openShift "auto") (.root.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
+{{- if include "gitops-reverser.onOpenShift" .root }}
 {{- range list "runAsUser" "runAsGroup" "fsGroup" }}
 {{- if eq (int (get $context .)) 65532 }}
 {{- $_ := unset $context . }}

@@ -68,8 +68,8 @@
 {{- if and .Values.tls.issuerRef.name (ne .Values.tls.mode "cert-manager") }}
 {{- fail "tls.issuerRef needs tls.mode=cert-manager" }}
 {{- end }}
-{{- if and (not $servers.metrics.tls.enabled) (or $servers.metrics.tls.secretName $servers.metrics.tls.readers .Values.monitoring.serviceMonitor.tlsConfig) }}
-{{- fail "servers.metrics.tls.secretName, servers.metrics.tls.readers and monitoring.serviceMonitor.tlsConfig need servers.metrics.tls.enabled=true" }}
+{{- if and (not $servers.metrics.tls.enabled) (or $servers.metrics.tls.secretName $servers.metrics.tls.readers .Values.monitoring.serviceMonitor.tlsConfig .Values.monitoring.serviceMonitor.authorization) }}
+{{- fail "servers.metrics.tls.secretName, servers.metrics.tls.readers, monitoring.serviceMonitor.authorization and monitoring.serviceMonitor.tlsConfig need servers.metrics.tls.enabled=true" }}
 {{- end }}
 {{- if and .Values.monitoring.serviceMonitor.enabled (not (include "gitops-reverser.listens" $servers.metrics.bindAddress)) }}
 {{- fail "monitoring.serviceMonitor.enabled=true needs servers.metrics.bindAddress" }}

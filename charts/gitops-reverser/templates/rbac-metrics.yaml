@@ -9,7 +9,12 @@ metadata:
 rules:
   - nonResourceURLs: [/metrics, /build-info]
     verbs: [get]
-{{- with .Values.servers.metrics.tls.readers }}
+{{- $readers := default list .Values.servers.metrics.tls.readers }}
+{{- with include "gitops-reverser.scraper" . }}
+{{- $namespace := default $.Release.Namespace $.Values.monitoring.serviceMonitor.namespace }}
+{{- $readers = append $readers (dict "kind" "ServiceAccount" "name" . "namespace" $namespace) }}
+{{- end }}
+{{- with $readers }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -1,5 +1,6 @@
 {{- with .Values.monitoring.serviceMonitor }}
 {{- if .enabled }}
+{{- $scraper := include "gitops-reverser.scraper" $ }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -25,7 +26,15 @@ spec:
       {{- $tls := $.Values.servers.metrics.tls }}
       {{- if $tls.enabled }}
       scheme: https
+      {{- if .authorization }}
+      authorization:
+        {{- toYaml .authorization | nindent 8 }}
+      {{- else if $scraper }}
+      authorization:
+        credentials: {name: {{ $scraper }}, key: token}
+      {{- else }}
       bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
+      {{- end }}
       tlsConfig:
         {{- if .tlsConfig }}
         {{- toYaml .tlsConfig | nindent 8 }}
@@ -38,5 +47,28 @@ spec:
         insecureSkipVerify: true
         {{- end }}
       {{- end }}
+{{- if $scraper }}
+---
+# OpenShift rejects a ServiceMonitor that reads a file of Prometheus, so it gets a token that may only read metrics.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $scraper }}
+  namespace: {{ default $.Release.Namespace .namespace }}
+  labels:
+    {{- include "gitops-reverser.labels" $ | nindent 4 }}
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: Secret
+type: kubernetes.io/service-account-token
+metadata:
+  name: {{ $scraper }}
+  namespace: {{ default $.Release.Namespace .namespace }}
+  labels:
+    {{- include "gitops-reverser.labels" $ | nindent 4 }}
+  annotations:
+    kubernetes.io/service-account.name: {{ $scraper }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,9 +1,9 @@
-{{- if and .Release.IsUpgrade .Values.crds.upgrade .Values.rbac.create }}
+{{- if and .Values.crds.upgrade .Values.rbac.create (or .Release.IsUpgrade (include "gitops-reverser.crdsDiffer" .)) }}
 {{- $name := printf "%s-crds" (include "gitops-reverser.fullname" .) }}
 {{- $labels := include "gitops-reverser.labels" . }}
-{{- $hook := dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $hook := dict "helm.sh/hook" (ternary "pre-upgrade" "pre-install" .Release.IsUpgrade) "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $before := merge (dict "helm.sh/hook-weight" "-1") $hook }}
-# Helm installs the files in crds/ and never touches them again. This Job updates them before an upgrade.
+# Updates the CRDs before an upgrade, and before an installation over those of another version.
 apiVersion: batch/v1
 kind: Job
 metadata:

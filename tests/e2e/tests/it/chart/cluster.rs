@@ -221,6 +221,25 @@ fn the_claim_of_the_journal_outlives_the_release_and_the_next_one_adopts_it() {
 }
 
 #[test]
+fn an_installation_runs_the_crd_job_only_over_the_crds_of_another_version() {
+    let cluster = Cluster::start();
+    let kubectl = cluster.admin();
+    let has_job = || {
+        let rendered = cluster.install(&json!({}), &["--skip-crds", "--dry-run=server"]);
+        rendered.contains("helm.sh/hook: pre-install")
+    };
+    let crds = folder().join("crds");
+    (kubectl.run(&["apply", "--server-side", "-f", crds.to_str().unwrap()])).unwrap();
+    (kubectl.run(&["wait", "--for=condition=Established", "crds", "--all"])).unwrap();
+    assert!(!has_job());
+    let field = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/substitutions";
+    let patch = json!([{"op": "remove", "path": field}]).to_string();
+    let crd = "crd/gittargets.configbutler.ai";
+    (kubectl.run(&["patch", crd, "--type=json", "-p", &patch])).unwrap();
+    assert!(has_job());
+}
+
+#[test]
 fn absent_empty_and_written_grants_are_three_different_things() {
     let cluster = Cluster::start();
     let grants = |value: Value| {

@@ -134,3 +134,32 @@ fn secure_metrics_are_scraped_with_a_token_and_verified_against_their_secret() {
     assert_eq!(endpoint["tlsConfig"]["ca"]["secret"]["name"], "scrape");
     assert!(endpoint["tlsConfig"]["insecureSkipVerify"].is_null());
 }
+
+#[test]
+fn on_openshift_the_service_monitor_takes_its_token_from_a_secret() {
+    let with = |authorization: Value| {
+        let monitor = json!({"enabled": true, "namespace": "ops", "authorization": authorization});
+        let chart = rendered(&json!({
+            "openShift": true,
+            "servers": {"metrics": {"tls": {"enabled": true}}},
+            "monitoring": {"serviceMonitor": monitor},
+        }));
+        let mut endpoint = spec(&chart, "ServiceMonitor", "gitops-reverser")["endpoints"][0].take();
+        assert!(endpoint["bearerTokenFile"].is_null());
+        (chart, endpoint["authorization"].take())
+    };
+    let (chart, authorization) = with(json!({}));
+    let secret = authorization["credentials"]["name"].as_str().unwrap();
+    let secret = &chart.object("Secret", secret).unwrap()["metadata"];
+    assert_eq!(secret["namespace"], "ops");
+    let account = secret["annotations"]["kubernetes.io/service-account.name"].as_str();
+    chart.object("ServiceAccount", account.unwrap()).unwrap();
+    let binding = chart.object("ClusterRoleBinding", "gitops-reverser-metrics-reader");
+    let subjects = json!([{"kind": "ServiceAccount", "name": account, "namespace": "ops"}]);
+    assert_eq!(binding.unwrap()["subjects"], subjects);
+
+    let own = json!({"credentials": {"name": "own", "key": "token"}});
+    let (chart, authorization) = with(own.clone());
+    assert_eq!(authorization, own);
+    assert!(chart.object("Secret", "gitops-reverser-scraper").is_err());
+}
