@@ -209,13 +209,6 @@ pub fn make_leaf(
     })
 }
 
-/// Returns the expiry of the first certificate in a PEM string.
-pub fn expiry(pem: &str) -> Option<Timestamp> {
-    let der = first_certificate(pem)?;
-    let (_, certificate) = X509Certificate::from_der(&der).ok()?;
-    Timestamp::from_second(certificate.validity().not_after.timestamp()).ok()
-}
-
 /// Returns whether a chain and a key, both PEM, can be served together.
 pub fn is_usable(chain: &str, key: &Secret<String>) -> bool {
     let key = PrivateKeyDer::from_pem_slice(key.expose().as_bytes());
@@ -345,7 +338,6 @@ mod tests {
                 "day {at}"
             );
         }
-        assert_eq!(expiry(&made.chain), Some(day(90)));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::certificate::{
-    IssueError, Material, Renewal, ServingNames, evaluate, expiry, is_usable, make_all, make_leaf,
+    IssueError, Material, Renewal, ServingNames, evaluate, is_usable, make_all, make_leaf,
 };
 use crate::names::SecretName;
 use crate::stored::{read_material, read_provided, write_material};
@@ -34,8 +34,6 @@ pub struct Serving {
     pub key: Secret<String>,
     /// The CA bundle for the APIService, PEM. If absent, its bundle is left as it is.
     pub ca_bundle: Option<String>,
-    /// The expiry of the certificate.
-    pub expires: Option<Timestamp>,
 }
 
 /// The source of the serving certificate.
@@ -139,7 +137,6 @@ impl CertificateKeeper {
             TlsMode::SelfManaged(names) => {
                 let material = self.load_or_make(names).await?;
                 Serving {
-                    expires: expiry(&material.chain),
                     chain: material.chain,
                     key: material.key,
                     ca_bundle: Some(material.authorities),
@@ -157,7 +154,6 @@ impl CertificateKeeper {
                     return Err(KeepError::Unusable { secret });
                 }
                 Serving {
-                    expires: expiry(&provided.chain),
                     chain: provided.chain,
                     key: provided.key,
                     ca_bundle: provided.authorities,

@@ -11,6 +11,7 @@ pub const MASTERS: &str = "system:masters";
 const AUTHENTICATED: &str = "system:authenticated";
 const UNAUTHENTICATED: &str = "system:unauthenticated";
 const ANONYMOUS: &str = "system:anonymous";
+const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
 /// The identity of a caller, as access reviews take it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -42,6 +43,15 @@ impl UserInfo {
     /// Returns whether the front proxy forwarded an unauthenticated caller.
     pub fn is_anonymous(&self) -> bool {
         self.name == ANONYMOUS
+    }
+
+    /// Returns the name under which the user's requests count against a limit. The service accounts of a namespace
+    /// share one, because its tenant can create any number of them.
+    pub(crate) fn flow(&self) -> &str {
+        match self.name.rsplit_once(':') {
+            Some((namespace, _)) if namespace.starts_with(SERVICE_ACCOUNT_PREFIX) => namespace,
+            _ => &self.name,
+        }
     }
 
     /// Tells whether the user is in the group.

@@ -10,7 +10,7 @@
 //! request into values; [`answer`] (with [`reads`], [`paging`], [`create`], [`table`], [`discovery`],
 //! [`openapi`], [`status`]) and [`watch`] turn those values into a response. [`identity`], [`trust`],
 //! [`authenticate`], [`authorize`] and [`caller`] decide who asks and what they may see;
-//! [`kube_access`] asks the cluster. [`tls`] and [`server`] are the shell, and [`replica`]
+//! [`kube_access`] asks the cluster. [`server`] is the shell, and [`replica`]
 //! connects the replicas of one server.
 
 pub mod history;
@@ -46,16 +46,13 @@ pub mod kube_access;
 pub mod health;
 pub mod replica;
 pub mod server;
-pub mod tls;
 
 pub use authorize::{AccessReview, TokenReview};
 pub use caller::{Caller, Permission, Restricted};
 pub use health::Check;
 pub use identity::UserInfo;
 pub use kube_access::KubeAccess;
-pub use replica::Leader;
 pub use resource::{ApiGroup, Column, ColumnType, Definition, Resource, Scope, Verb};
-pub use server::{ApiServer, Limits, Parts, ServeError};
+pub use server::{ApiServer, Limits, Parts};
 pub use snapshot::{Object, ObjectKey, Revisions, Snapshot, SnapshotPublisher, SnapshotReader};
-pub use tls::ServingCertificate;
 pub use trust::{TrustConfig, TrustPublisher, TrustReader};

@@ -9,7 +9,8 @@ use attribution::{Fact, Resolver};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Full};
-use hyper::body::{Body, Incoming};
+use hyper::body::Body;
+use serving::Incoming;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
@@ -139,9 +140,7 @@ impl Endpoint {
                 if self.may_warn(outcome) {
                     tracing::warn!(outcome, path = head.uri.path(), reason = %rejection, "rejected an audit request");
                 }
-                // A client that is still sending would see a connection reset instead of the answer.
-                let discard = async { while let Some(Ok(_)) = body.frame().await {} };
-                let _expired = timeout(ADMISSION_TIMEOUT, discard).await;
+                body.discard(ADMISSION_TIMEOUT).await;
                 (status, outcome, rejection.to_string())
             }
         };

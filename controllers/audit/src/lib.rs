@@ -10,11 +10,9 @@ mod endpoint;
 mod follower;
 mod metrics;
 mod server;
-mod tls;
 
 pub use endpoint::{Endpoint, Settings};
 pub use follower::follow;
 pub use metrics::Metrics;
 pub use server::serve;
-pub use tls::{Tls, TlsError, TlsFiles};
 pub use transport::Transport;

@@ -170,7 +170,7 @@ pub enum MetricsSecurity {
     /// HTTPS with a self-signed certificate, and token and access reviews.
     SelfSigned,
     /// The same with the certificate and the key in these files.
-    Files([PathBuf; 2]),
+    Files(serving::TlsFiles),
 }
 
 impl Settings {
@@ -277,10 +277,11 @@ fn servers(flags: &ServerFlags, receiver: &Listen) -> ServerSettings {
         metrics_security: match &flags.metrics_cert_path {
             _ if flags.metrics_insecure => MetricsSecurity::Insecure,
             None => MetricsSecurity::SelfSigned,
-            Some(directory) => MetricsSecurity::Files(
-                [&flags.metrics_cert_name, &flags.metrics_cert_key]
-                    .map(|name| directory.join(name)),
-            ),
+            Some(directory) => MetricsSecurity::Files(serving::TlsFiles {
+                certificate: directory.join(&flags.metrics_cert_name),
+                key: directory.join(&flags.metrics_cert_key),
+                client_ca: None,
+            }),
         },
         http2: flags.enable_http2,
     }

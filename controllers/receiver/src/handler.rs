@@ -1,22 +1,22 @@
 //! Handles one webhook delivery: checks the limits, then the signature, and only then parses the payload.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use http::request::Parts;
-use http::{Method, Request, StatusCode};
+use http::{HeaderName, HeaderValue, Method, Request, StatusCode};
 use http_body_util::BodyExt as _;
-use hyper::body::{Body as _, Incoming};
+use hyper::body::Body as _;
+use serving::{Destination, Forwarder, Incoming, send_to_replica};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::forward::{Destination, FORWARDED, forward};
 use crate::metrics::Metrics;
 use crate::payload::{self, Push};
 use crate::signature::{Sender, Token};
 
-/// A rejected request's body is read and discarded up to this multiple of the body limit, so that the sender sees the
-/// status code instead of a connection reset.
-const DISCARD_FACTOR: usize = 4;
+/// Marks a delivery that must not be forwarded again. It grants nothing, so anybody may set it.
+const FORWARDED: HeaderName = HeaderName::from_static("x-gitops-reverser-forwarded");
 
 /// The GitReceivers and branch writers behind the endpoint.
 pub trait Backend: Send + Sync + 'static {
@@ -99,7 +99,7 @@ pub struct Handler<B> {
     limits: Limits,
     slots: Semaphore,
     metrics: Metrics,
-    destination: Box<dyn Fn() -> Destination + Send + Sync>,
+    forwarder: Forwarder,
 }
 
 /// The status code and the metric's outcome of a delivery that was not verified.
@@ -114,44 +114,25 @@ const NO_LEADER: Unverified = (StatusCode::SERVICE_UNAVAILABLE, "no_leader");
 
 impl<B: Backend> Handler<B> {
     /// Creates a handler.
-    pub fn new(backend: B, limits: Limits, metrics: Metrics) -> Self {
+    pub fn new(backend: B, limits: Limits, forwarder: Forwarder, metrics: Metrics) -> Self {
         Self {
             backend,
             limits,
             slots: Semaphore::new(limits.max_concurrent),
             metrics,
-            destination: Box::new(|| Destination::Local),
+            forwarder,
         }
-    }
-
-    /// Asks for each delivery which replica handles it.
-    #[must_use]
-    pub fn routed_by(
-        mut self,
-        destination: impl Fn() -> Destination + Send + Sync + 'static,
-    ) -> Self {
-        self.destination = Box::new(destination);
-        self
     }
 
     pub(crate) async fn handle(&self, request: Request<Incoming>) -> StatusCode {
-        let destination = (self.destination)();
-        if let Destination::Leader(leader) = destination
-            && !request.headers().contains_key(FORWARDED)
-        {
-            // The leader has one timeout for the body and one for the token.
-            let forwarded = timeout(self.limits.timeout * 2, forward(leader, request)).await;
-            let forwarded = forwarded.unwrap_or_else(|elapsed| Err(elapsed.into()));
-            return forwarded.unwrap_or_else(|error| {
-                tracing::debug!(%leader, %error, "cannot forward a push delivery to the leader");
-                self.metrics.count("", "", NO_LEADER.1);
-                NO_LEADER.0
-            });
-        }
+        let is_forwarded = request.headers().contains_key(FORWARDED);
         let (head, mut body) = request.into_parts();
-        let delivered = match destination {
-            Destination::Local => self.deliver(&head, &mut body).await,
-            Destination::Leader(_) | Destination::Nowhere => Err(NO_LEADER),
+        let delivered = match self.forwarder.destination(is_forwarded) {
+            Ok(Destination::Local) => self.deliver(&head, &mut body).await,
+            Ok(Destination::Leader(leader)) => {
+                return self.forward(leader, Request::from_parts(head, body)).await;
+            }
+            Err(_) => Err(NO_LEADER),
         };
         let unverified = match delivered {
             Ok(status) => return status,
@@ -159,10 +140,26 @@ impl<B: Backend> Handler<B> {
         };
         self.metrics.count("", "", unverified.1);
         if unverified != INCOMPLETE {
-            let limit = self.limits.max_body_bytes.saturating_mul(DISCARD_FACTOR);
-            let _incomplete = self.read(&mut body, limit, |_| {}).await;
+            body.discard(self.limits.timeout).await;
         }
         unverified.0
+    }
+
+    /// Streams the delivery to the leader, which verifies it like any other.
+    async fn forward(&self, leader: SocketAddr, mut request: Request<Incoming>) -> StatusCode {
+        let headers = request.headers_mut();
+        headers.insert(FORWARDED, HeaderValue::from_static("true"));
+        // The leader has one timeout for the body and one for the token.
+        let limit = self.limits.timeout * 2;
+        let exchange = async { timeout(limit, send_to_replica(leader, None, request)).await? };
+        match self.forwarder.while_leading(leader, exchange).await {
+            Ok(response) => response.status(),
+            Err(error) => {
+                tracing::debug!(%error, "cannot forward a push delivery");
+                self.metrics.count("", "", NO_LEADER.1);
+                NO_LEADER.0
+            }
+        }
     }
 
     async fn deliver(&self, head: &Parts, body: &mut Incoming) -> Result<StatusCode, Unverified> {

@@ -2,17 +2,15 @@
 //!
 //! A delivery is only a hint: it names a repository and a branch, and the branch writer then asks the remote itself.
 //! [`server`] accepts connections, [`handler`] applies the limits and answers, [`signature`] verifies the sender and
-//! [`payload`] reads the push. On a standby, [`forward`] passes the delivery to the leader. The crate knows neither
+//! [`payload`] reads the push. A standby passes the delivery to the leader. The crate knows neither
 //! Kubernetes nor Git; a [`Backend`] supplies the tokens and wakes the branches.
 
-mod forward;
 mod handler;
 mod metrics;
 mod payload;
 mod server;
 mod signature;
 
-pub use forward::Destination;
 pub use handler::{Backend, Endpoint, Handler, Limits, Rejection, Routed};
 pub use metrics::Metrics;
 pub use payload::Push;

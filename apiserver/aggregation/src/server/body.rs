@@ -8,8 +8,8 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{Extensions, HeaderMap, HeaderValue, Response, StatusCode, Version};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited, StreamBody};
-use hyper::body::{Frame, Incoming};
-use tokio::sync::OwnedSemaphorePermit;
+use hyper::body::Frame;
+use serving::{Incoming, Permit};
 use tower_http::CompressionLevel;
 use tower_http::compression::{Compression, Predicate};
 
@@ -55,11 +55,11 @@ pub(super) fn headers_only(mut response: Response<Body>) -> Response<Body> {
 /// Streams the events of a watch, which keeps its permit until the body is dropped.
 pub(super) fn stream(
     watch: Watch,
-    place: OwnedSemaphorePermit,
+    permit: Permit,
     until: impl Future<Output = ()> + Send + 'static,
 ) -> Response<Body> {
     let frames = watch.into_lines().take_until(until).map(move |line| {
-        let _held = &place;
+        let _held = &permit;
         Ok(Frame::data(line))
     });
     let mut response = Response::new(StreamBody::new(frames).boxed_unsync());

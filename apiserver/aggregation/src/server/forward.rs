@@ -1,15 +1,14 @@
 //! Passes a resource request to the leader, which authorizes and answers it. During a handover the request waits.
 
-use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt as _, future};
-use http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, HeaderName, TRANSFER_ENCODING};
+use http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use http::request::Parts as Head;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, BodyStream, Full, StreamBody};
+use serving::{Destination, Leader, NoLeader, send_to_replica};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
@@ -17,7 +16,7 @@ use super::ApiServer;
 use super::body::{self, Body, RequestBody};
 use super::handler::AUDIT_ID;
 use crate::identity::UserInfo;
-use crate::replica::{self, Leader};
+use crate::replica;
 use crate::status::Status;
 
 /// The only headers that the leader gets, so that no credential is passed on.
@@ -43,18 +42,11 @@ impl ApiServer {
     ) -> Result<Option<Response<Body>>, Status> {
         let deadline = Instant::now() + self.limits.handover;
         loop {
-            let waiting = timeout_at(deadline, self.wait_for_leader());
+            let waiting = timeout_at(deadline, self.forwarder.wait_for_leader());
             let _expired = stop.run_until_cancelled(waiting).await;
-            let leader = match self.leader_now() {
-                Leader::ThisProcess if self.is_loaded() => return Ok(None),
-                Leader::ThisProcess => {
-                    return Err(Status::no_leader("the leader is still starting, try again"));
-                }
-                // A request is forwarded only once, so that replicas with an outdated view cannot form a loop.
-                Leader::At(leader) if !request.is_forwarded => leader,
-                Leader::At(_) | Leader::Unknown => {
-                    return Err(Status::no_leader("no leader is available, try again"));
-                }
+            let leader = match self.forwarder.destination(request.is_forwarded)? {
+                Destination::Local => return Ok(None),
+                Destination::Leader(leader) => leader,
             };
             let response = if request.is_watch {
                 self.forward_watch(leader, request, stop).await
@@ -65,28 +57,9 @@ impl ApiServer {
             let is_served = response
                 .as_ref()
                 .is_ok_and(|it| !it.status().is_server_error());
-            if is_served || self.leader_now() == Leader::At(leader) {
+            if is_served || self.forwarder.current() == Leader::At(leader) {
                 return response.map(Some);
             }
-        }
-    }
-
-    fn leader_now(&self) -> Leader {
-        let leader = self.leader.as_ref();
-        leader.map_or(Leader::ThisProcess, |leader| *leader.borrow())
-    }
-
-    fn is_loaded(&self) -> bool {
-        self.loaded
-            .as_ref()
-            .is_none_or(CancellationToken::is_cancelled)
-    }
-
-    /// Waits until a leader is known and, if it is this process, has loaded its state.
-    async fn wait_for_leader(&self) {
-        self.replaced(Leader::Unknown).await;
-        if let (Leader::ThisProcess, Some(loaded)) = (self.leader_now(), &self.loaded) {
-            loaded.cancelled().await;
         }
     }
 
@@ -99,13 +72,12 @@ impl ApiServer {
     ) -> Result<Response<Body>, Status> {
         let exchange = async {
             let request = request.for_leader(body);
-            let (response, _connection) = replica::send(leader, &self.certificate, request).await?;
-            let (mut head, body) = response.into_parts();
-            head.headers.remove(TRANSFER_ENCODING);
-            let body = body.collect().await.map_err(io::Error::other)?;
-            Ok(Response::from_parts(head, body.to_bytes()))
+            let response = send_to_replica(leader, Some(&self.certificate), request).await?;
+            let (head, body) = response.into_parts();
+            Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
         };
-        self.while_leading(leader, exchange).await.map(body::whole)
+        let response = self.forwarder.while_leading(leader, exchange).await?;
+        Ok(body::whole(response))
     }
 
     /// Forwards a watch. It ends when the leader changes, and the client then opens it again.
@@ -115,48 +87,26 @@ impl ApiServer {
         request: ResourceRequest<'_>,
         stop: &CancellationToken,
     ) -> Result<Response<Body>, Status> {
-        let permit = Arc::clone(&self.forwarded_watches).try_acquire_owned();
-        let permit = permit.map_err(|_| Status::too_many_requests())?;
-        let sent = replica::send(leader, &self.certificate, request.for_leader(Bytes::new()));
-        let (response, connection) = self.while_leading(leader, sent).await?;
+        let permit = self.forwarded_watches.try_acquire(request.user.flow());
+        let permit = permit.ok_or_else(Status::too_many_requests)?;
+        let request = request.for_leader(Bytes::new());
+        let sent = send_to_replica(leader, Some(&self.certificate), request);
+        let response = self.forwarder.while_leading(leader, sent).await?;
         let (mut head, body) = response.into_parts();
-        head.headers.remove(TRANSFER_ENCODING);
         head.headers.remove(CONTENT_LENGTH);
-        let (replaced, stop) = (self.replaced(Leader::At(leader)), stop.clone());
+        let (replaced, stop) = (self.forwarder.replaced(Leader::At(leader)), stop.clone());
         let frames = BodyStream::new(body)
-            .scan((permit, connection), |_, frame| future::ready(frame.ok()))
+            .scan(permit, |_, frame| future::ready(frame.ok()))
             .take_until(async move { stop.run_until_cancelled(replaced).await })
             .map(Ok);
         let body = StreamBody::new(frames).boxed_unsync();
         Ok(Response::from_parts(head, body))
     }
+}
 
-    /// Gives up when the leader changes, because one that hangs never closes its connections.
-    async fn while_leading<T>(
-        &self,
-        leader: SocketAddr,
-        exchange: impl Future<Output = io::Result<T>>,
-    ) -> Result<T, Status> {
-        tokio::select! {
-            result = exchange => result.map_err(|error| {
-                Status::no_leader(format!(
-                    "cannot reach the leader at {leader}: {error}; if this persists, allow traffic between the replicas"
-                ))
-            }),
-            () = self.replaced(Leader::At(leader)) => Err(Status::no_leader("the leader has changed, try again")),
-        }
-    }
-
-    /// Returns once the leader is another one than `leader`.
-    pub(super) fn replaced(&self, leader: Leader) -> impl Future<Output = ()> + Send + use<> {
-        let current = self.leader.clone();
-        async move {
-            match current {
-                Some(mut current) => drop(current.wait_for(|now| *now != leader).await),
-                None if leader == Leader::ThisProcess => future::pending().await,
-                None => {}
-            }
-        }
+impl From<NoLeader> for Status {
+    fn from(cause: NoLeader) -> Self {
+        Self::no_leader(cause.to_string())
     }
 }
 

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use http::header::{HeaderMap, HeaderName};
 use http::request::Parts as Head;
 use http::{Method, Response};
-use hyper::body::Incoming;
 use jiff::Timestamp;
 use rustls_pki_types::{CertificateDer, UnixTime};
+use serving::{Incoming, Leader, Permit};
 use tokio_util::sync::CancellationToken;
 
 use super::ApiServer;
@@ -25,7 +25,7 @@ use crate::health::{self, Check};
 use crate::identity::{MASTERS, UserInfo};
 use crate::list_options::ListOptions;
 use crate::negotiation::{self, Shape};
-use crate::replica::{self, Leader};
+use crate::replica;
 use crate::resource::Verb;
 use crate::route::{HealthPath, Route};
 use crate::status::Status;
@@ -79,7 +79,7 @@ impl ApiServer {
         stop: &CancellationToken,
     ) -> Result<Response<Body>, Status> {
         let forwarded = replica::take_user(&mut head.headers, chain, &self.certificate);
-        let forwarded = forwarded.filter(|_| self.leader.is_some());
+        let forwarded = forwarded.filter(|_| self.forwarder.leader.is_some());
         let is_forwarded = forwarded.is_some();
         let user = match forwarded {
             Some(user) => user,
@@ -93,11 +93,13 @@ impl ApiServer {
         };
         let options = answer::check(&self.group, route, request)?;
         let attributes = self.attributes(head, route, &options);
-        let _place = self.place(&user, route)?;
-        let submitted = (head.method == Method::POST).then(|| self.submitted.try_acquire());
-        let _submitted = submitted
-            .transpose()
-            .map_err(|_| Status::too_many_requests())?;
+        let _permit = self.admit(&user, route)?;
+        let submit = || {
+            self.submitted
+                .try_acquire(user.flow())
+                .ok_or_else(Status::too_many_requests)
+        };
+        let _submitted = (head.method == Method::POST).then(submit).transpose()?;
         let mut body = RequestBody::new(&head.method, body);
         // Every replica serves the static documents.
         if matches!(route, Route::Collection { .. } | Route::Object { .. }) {
@@ -123,6 +125,8 @@ impl ApiServer {
         } = route
             && options.watch
         {
+            let permit = self.watches.try_acquire(caller.user.flow());
+            let permit = permit.ok_or_else(Status::too_many_requests)?;
             let resource = self.group.shared_resource(resource.definition().plural);
             let accept = request.accept();
             let watch = WatchRequest {
@@ -134,10 +138,8 @@ impl ApiServer {
                 caller,
                 stop: stop.clone(),
             };
-            let place = Arc::clone(&self.watches).try_acquire_owned();
-            let place = place.map_err(|_| Status::too_many_requests())?;
-            let replaced = self.replaced(Leader::ThisProcess);
-            return Ok(body::stream(Watch::open(watch).await?, place, replaced));
+            let replaced = self.forwarder.replaced(Leader::ThisProcess);
+            return Ok(body::stream(Watch::open(watch).await?, permit, replaced));
         }
         let body = body.bytes().await?;
         let request = Request {
@@ -205,19 +207,13 @@ impl ApiServer {
 
     /// Acquires a permit for an in-flight request. Static documents and administrators are exempt, because the
     /// cluster's own health checks are among them.
-    fn place(
-        &self,
-        user: &UserInfo,
-        route: &Route<'_>,
-    ) -> Result<Option<tokio::sync::SemaphorePermit<'_>>, Status> {
+    fn admit(&self, user: &UserInfo, route: &Route<'_>) -> Result<Option<Permit>, Status> {
         let is_read = matches!(route, Route::Collection { .. } | Route::Object { .. });
         if !is_read || user.is_in(MASTERS) {
             return Ok(None);
         }
-        self.in_flight
-            .try_acquire()
-            .map(Some)
-            .map_err(|_| Status::too_many_requests())
+        let permit = self.in_flight.try_acquire(user.flow());
+        permit.map(Some).ok_or_else(Status::too_many_requests)
     }
 
     async fn authorize(&self, user: &UserInfo, attributes: &Attributes) -> Result<(), Status> {

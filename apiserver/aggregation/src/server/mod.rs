@@ -1,32 +1,38 @@
 //! The HTTPS server.
 //!
-//! [`handler`] authenticates, authorizes and answers one request; [`forward`] finds the replica for it, and
-//! [`connection`] accepts and drains connections.
+//! [`handler`] authenticates, authorizes and answers one request, and [`forward`] finds the replica for it.
 
-mod activity;
 mod body;
-mod connection;
 mod forward;
 mod handler;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use serving::{
+    ClientAuth, ClientChain, Forwarder, Incoming, Leader, Server, ServingCertificate, Shares,
+};
 use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use tower::ServiceExt as _;
 
 use crate::answer::{Documents, VersionInfo};
 use crate::authorize::{AccessReview, TokenReview};
 use crate::health::Check;
-use crate::replica::Leader;
 use crate::resource::ApiGroup;
-use crate::tls::{ServingCertificate, server_config};
 use crate::trust::TrustReader;
 
-/// A replica forwards at most this fraction of [`Limits::watches`], because each takes one of the leader's connections.
+/// A replica forwards at most this fraction of the watches, because each takes one of the leader's connections.
 const FORWARDED_WATCHES_DIVISOR: usize = 4;
+
+/// Returns an empty certificate holder for [`Parts`]. It offers HTTP/2 and leaves client certificates to be verified for
+/// each request, because the trusted CAs may change while a connection is open.
+pub fn serving_certificate() -> ServingCertificate {
+    ServingCertificate::new(ClientAuth::Unverified).with_http2(true)
+}
 
 /// The configuration and dependencies of a server.
 pub struct Parts {
@@ -34,7 +40,7 @@ pub struct Parts {
     pub group: ApiGroup,
     /// The content of `/version`.
     pub version: VersionInfo,
-    /// The serving certificate, which its issuer installs.
+    /// The holder from [`serving_certificate`], which the issuer fills.
     pub certificate: Arc<ServingCertificate>,
     /// The trusted CAs and identity headers.
     pub trust: TrustReader,
@@ -49,7 +55,8 @@ pub struct Parts {
 }
 
 /// How many request bodies are held at once, including those that are forwarded; further ones get HTTP 429.
-const MAX_SUBMITTED: usize = 12;
+const MAX_SUBMITTED: usize = 16;
+const MAX_SUBMITTED_PER_USER: usize = 10;
 
 /// The concurrency limits and timeouts of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,18 +65,18 @@ pub struct Limits {
     pub direct_access: bool,
     /// The maximum number of concurrent reads; further ones get HTTP 429.
     pub requests: usize,
+    /// One user's share of them. The service accounts of a namespace count as one user.
+    pub requests_per_user: usize,
     /// The maximum number of open watches; further ones get HTTP 429.
     pub watches: usize,
-    /// Connections at the same time; more wait to be accepted.
-    pub connections: usize,
+    /// One user's share of them.
+    pub watches_per_user: usize,
+    /// The limits and timeouts of connections.
+    pub connections: serving::Limits,
     /// The timeout of one request.
     pub answer: Duration,
     /// How long a resource request waits for a leader that has loaded its state, before it gets HTTP 503.
     pub handover: Duration,
-    /// The timeout of a TLS handshake.
-    pub handshake: Duration,
-    /// The time that open connections get to finish after the server stops accepting.
-    pub drain: Duration,
 }
 
 impl Limits {
@@ -77,21 +84,21 @@ impl Limits {
     pub const STANDARD: Self = Self {
         direct_access: true,
         requests: 200,
+        requests_per_user: 100,
         watches: 1000,
-        connections: 1024,
+        watches_per_user: 250,
+        connections: serving::Limits {
+            connections: 1024,
+            // A user in hundreds of directory groups arrives with hundreds of headers.
+            headers: 4096,
+            header_bytes: 256 << 10,
+            idle: Some(Duration::from_secs(600)),
+            drain: Duration::from_secs(30),
+            ..serving::Limits::DEFAULT
+        },
         answer: Duration::from_secs(50),
         handover: Duration::from_secs(5),
-        handshake: Duration::from_secs(10),
-        drain: Duration::from_secs(30),
     };
-}
-
-/// The server could not start.
-#[derive(Debug, thiserror::Error)]
-pub enum ServeError {
-    /// TLS cannot be set up.
-    #[error("cannot set up TLS for the extension API")]
-    Tls(#[source] rustls::Error),
 }
 
 /// An aggregated API server. Cheap to share; [`ApiServer::serve`] runs it on one listener.
@@ -104,14 +111,11 @@ pub struct ApiServer {
     tokens: Arc<dyn TokenReview>,
     leaving: CancellationToken,
     limits: Limits,
-    in_flight: Semaphore,
-    submitted: Semaphore,
-    watches: Arc<Semaphore>,
-    forwarded_watches: Arc<Semaphore>,
-    /// `None` for a server without replicas.
-    leader: Option<watch::Receiver<Leader>>,
-    /// `None` if the resources are complete from the start.
-    loaded: Option<CancellationToken>,
+    in_flight: Shares,
+    submitted: Shares,
+    watches: Shares,
+    forwarded_watches: Shares,
+    forwarder: Forwarder,
     // When a refused credential was last logged, so that a stranger cannot fill the log.
     last_rejection_logged: AtomicU64,
 }
@@ -119,6 +123,7 @@ pub struct ApiServer {
 impl ApiServer {
     /// Creates a server and renders its static documents.
     pub fn new(parts: Parts) -> Self {
+        let limits = parts.limits;
         Self {
             documents: Documents::new(&parts.group, &parts.version),
             group: parts.group,
@@ -127,15 +132,15 @@ impl ApiServer {
             access: parts.access,
             tokens: parts.tokens,
             leaving: parts.leaving,
-            in_flight: Semaphore::new(parts.limits.requests),
-            submitted: Semaphore::new(MAX_SUBMITTED),
-            watches: Arc::new(Semaphore::new(parts.limits.watches)),
-            forwarded_watches: Arc::new(Semaphore::new(
-                parts.limits.watches.div_ceil(FORWARDED_WATCHES_DIVISOR),
-            )),
-            leader: None,
-            loaded: None,
-            limits: parts.limits,
+            in_flight: Shares::new(limits.requests, limits.requests_per_user),
+            submitted: Shares::new(MAX_SUBMITTED, MAX_SUBMITTED_PER_USER),
+            watches: Shares::new(limits.watches, limits.watches_per_user),
+            forwarded_watches: Shares::new(
+                limits.watches.div_ceil(FORWARDED_WATCHES_DIVISOR),
+                limits.watches_per_user.div_ceil(FORWARDED_WATCHES_DIVISOR),
+            ),
+            forwarder: Forwarder::default(),
+            limits,
             last_rejection_logged: AtomicU64::new(0),
         }
     }
@@ -143,14 +148,14 @@ impl ApiServer {
     /// Makes the server one of several replicas: it passes resource requests to the leader, and accepts those of others.
     #[must_use]
     pub fn with_leader(mut self, leader: watch::Receiver<Leader>) -> Self {
-        self.leader = Some(leader);
+        self.forwarder.leader = Some(leader);
         self
     }
 
     /// Serves resources only after `loaded` is cancelled, because clients take an incomplete list for deletions.
     #[must_use]
     pub fn once_loaded(mut self, loaded: CancellationToken) -> Self {
-        self.loaded = Some(loaded);
+        self.forwarder.loaded = Some(loaded);
         self
     }
 
@@ -184,13 +189,29 @@ impl ApiServer {
     }
 
     /// Serves until `stop` is cancelled, then drains open connections within the drain timeout.
-    pub async fn serve(
-        self: Arc<Self>,
-        listener: TcpListener,
-        stop: CancellationToken,
-    ) -> Result<(), ServeError> {
-        let config = server_config(self.certificate.clone()).map_err(ServeError::Tls)?;
-        connection::accept(self, listener, Arc::new(config), stop).await;
-        Ok(())
+    pub async fn serve(self: Arc<Self>, listener: TcpListener, stop: CancellationToken) {
+        let certificate = Some(Arc::clone(&self.certificate));
+        let server = Server::new("api", self.limits.connections, certificate);
+        let stopping = stop.clone();
+        let service = tower::service_fn(move |request: http::Request<Incoming>| {
+            let (api, stop) = (Arc::clone(&self), stopping.clone());
+            async move {
+                let is_head = request.method() == http::Method::HEAD;
+                let chain = ClientChain::of(&request);
+                let mut response = api.handle(&chain.0, request, &stop).await;
+                if is_head {
+                    response = body::headers_only(response);
+                }
+                Ok::<_, Infallible>(response)
+            }
+        });
+        let handler = move |request| {
+            let responding = body::compressed(service.clone()).oneshot(request);
+            async move {
+                let Ok(response) = responding.await;
+                response
+            }
+        };
+        server.serve(listener, stop, handler).await;
     }
 }

@@ -6,11 +6,8 @@ use std::time::Duration;
 use aggregation::answer::VersionInfo;
 use aggregation::authorize::{Attributes, Decision, ReviewError};
 use aggregation::identity::BearerToken;
-use aggregation::server::Parts;
-use aggregation::{
-    AccessReview, ApiServer, Leader, Limits, ServingCertificate, TokenReview, TrustPublisher,
-    UserInfo,
-};
+use aggregation::server::{Parts, serving_certificate};
+use aggregation::{AccessReview, ApiServer, Limits, TokenReview, TrustPublisher, UserInfo};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Response};
@@ -18,6 +15,7 @@ use http_body_util::{BodyExt, Empty};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::ServerName;
+use serving::{Bundle, Leader, ServingCertificate};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -92,10 +90,10 @@ async fn start(limits: Limits) -> Running {
 
 async fn start_loading(limits: Limits, group: aggregation::ApiGroup) -> Running {
     let serving = Authority::new("serving-ca");
-    let certificate = Arc::new(ServingCertificate::new());
+    let certificate = Arc::new(serving_certificate());
     let identity = serving.server("server");
     certificate
-        .install(&identity.chain_pem, &identity.key_pem)
+        .install(Bundle::new(&identity.chain_pem, &identity.key_pem))
         .unwrap();
     let (front, clients) = (
         Authority::new("front-proxy-ca"),
@@ -126,7 +124,7 @@ async fn start_loading(limits: Limits, group: aggregation::ApiGroup) -> Running 
     let stop = CancellationToken::new();
     let mut tasks = JoinSet::new();
     let (running, stopped) = (server.clone(), stop.clone());
-    tasks.spawn(async move { running.serve(listener, stopped).await.unwrap() });
+    tasks.spawn(running.serve(listener, stopped));
     Running {
         front,
         clients,
@@ -383,7 +381,7 @@ async fn a_new_serving_certificate_is_used_by_the_next_connection() {
     let identity = next.server("server");
     running
         .certificate
-        .install(&identity.chain_pem, &identity.key_pem)
+        .install(Bundle::new(&identity.chain_pem, &identity.key_pem))
         .unwrap();
     running.serving = next;
     assert_eq!(running.ask(None, H2, "/livez", &[]).await.0, 200);
@@ -391,10 +389,15 @@ async fn a_new_serving_certificate_is_used_by_the_next_connection() {
     assert!(
         running
             .certificate
-            .install(&identity.chain_pem, &other.key_pem)
+            .install(Bundle::new(&identity.chain_pem, &other.key_pem))
             .is_err()
     );
-    assert!(running.certificate.install("", &other.key_pem).is_err());
+    assert!(
+        running
+            .certificate
+            .install(Bundle::new("", &other.key_pem))
+            .is_err()
+    );
     assert_eq!(running.ask(None, H2, "/livez", &[]).await.0, 200);
 }
 
@@ -484,14 +487,13 @@ const NO_WAIT: Limits = Limits {
     ..Limits::STANDARD
 };
 
-/// Starts a standby and its leader, which serve the same certificate. Each trusts another front proxy.
-async fn standby_and_leader() -> (Running, Running) {
-    let (standby, leader) = (start(NO_WAIT).await, start(NO_WAIT).await);
+/// Makes two servers a standby and its leader, which serve the same certificate. Each trusts another front proxy.
+fn replicas(standby: Running, leader: Running) -> (Running, Running) {
     let shared = standby.serving.server("shared");
     for replica in [&standby, &leader] {
         let certificate = &replica.certificate;
         certificate
-            .install(&shared.chain_pem, &shared.key_pem)
+            .install(Bundle::new(&shared.chain_pem, &shared.key_pem))
             .unwrap();
     }
     standby.leader.send_replace(Leader::At(leader.address()));
@@ -500,7 +502,7 @@ async fn standby_and_leader() -> (Running, Running) {
 
 #[tokio::test]
 async fn a_standby_forwards_resource_requests_with_the_user_and_serves_discovery_itself() {
-    let (standby, leader) = standby_and_leader().await;
+    let (standby, leader) = replicas(start(NO_WAIT).await, start(NO_WAIT).await);
     let proxy = standby.front.client("front-proxy-client", &[]);
     let jane = jane();
     let ask = |target| standby.ask(Some(&proxy), H2, target, &jane);
@@ -528,7 +530,7 @@ async fn a_standby_forwards_resource_requests_with_the_user_and_serves_discovery
 
 #[tokio::test]
 async fn only_a_holder_of_the_serving_key_forwards_or_is_forwarded_to() {
-    let (standby, leader) = standby_and_leader().await;
+    let (standby, leader) = replicas(start(NO_WAIT).await, start(NO_WAIT).await);
     let proxy = standby.front.client("front-proxy-client", &[]);
     let root = r#"{"name":"root","groups":["system:masters"],"extra":{}}"#;
     let root = base64::Engine::encode(&base64::engine::general_purpose::STANDARD, root);
@@ -540,7 +542,7 @@ async fn only_a_holder_of_the_serving_key_forwards_or_is_forwarded_to() {
         assert_eq!(standby.ask(who, H2, ALL, &headers).await.0, 401);
     }
     let (chain, key) = (&same_authority.chain_pem, &same_authority.key_pem);
-    leader.certificate.install(chain, key).unwrap();
+    leader.certificate.install(Bundle::new(chain, key)).unwrap();
     let (code, body) = standby.ask(Some(&proxy), H2, RED, &jane()).await;
     assert!(code == 503 && body.contains("certificate"), "{code} {body}");
 }
@@ -586,21 +588,59 @@ async fn a_request_waits_through_a_handover() {
     assert_eq!(code, 200, "{body}");
 }
 
+const WATCH_LIMITS: Limits = Limits {
+    watches_per_user: 1,
+    ..NO_WAIT
+};
+
+impl Running {
+    /// Opens a watch, which lasts while its connection's task is kept.
+    async fn watch(&self, user: &str) -> (Response<hyper::body::Incoming>, JoinSet<()>) {
+        let proxy = self.front.client("front-proxy-client", &[]);
+        let io = TokioIo::new(self.connect(Some(&proxy), H1).await);
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(io).await.unwrap();
+        let mut tasks = JoinSet::new();
+        tasks.spawn(async move { connection.await.unwrap_or_default() });
+        let request = Request::get("/apis/example.test/v1/widgets?watch=true")
+            .header("x-remote-user", user)
+            .header("x-remote-group", "system:masters");
+        let request = request.body(Empty::<Bytes>::new()).unwrap();
+        (sender.send_request(request).await.unwrap(), tasks)
+    }
+}
+
 #[tokio::test]
 async fn a_watch_ends_when_its_server_stops_leading() {
     let running = start_loading(NO_WAIT, crate::verbs::watchable_group()).await;
     running.loaded.cancel();
-    let proxy = running.front.client("front-proxy-client", &[]);
-    let io = TokioIo::new(running.connect(Some(&proxy), H1).await);
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(io).await.unwrap();
-    let mut tasks = JoinSet::new();
-    tasks.spawn(connection);
-    let request = Request::get("/apis/example.test/v1/widgets?watch=true")
-        .header("x-remote-user", "root")
-        .header("x-remote-group", "system:masters");
-    let request = request.body(Empty::<Bytes>::new()).unwrap();
-    let response = sender.send_request(request).await.unwrap();
+    let (response, _connection) = running.watch("root").await;
     running.leader.send_replace(Leader::Unknown);
     let ended = tokio::time::timeout(Duration::from_secs(60), read(response)).await;
     assert_eq!(ended.unwrap().0, 200);
+}
+
+#[tokio::test]
+async fn a_user_or_a_namespace_gets_only_its_share_of_the_watches_on_either_replica() {
+    let start = || start_loading(WATCH_LIMITS, crate::verbs::watchable_group());
+    let (standby, leader) = replicas(start().await, start().await);
+    leader.loaded.cancel();
+    let mut open = Vec::new();
+    for (replica, user, code) in [
+        (&leader, "oidc:ann", 200),
+        (&leader, "oidc:ann", 429),
+        (&standby, "oidc:ann", 429),
+        (&standby, "oidc:bob", 200),
+        (&standby, "oidc:bob", 429),
+        (&leader, "system:serviceaccount:red:one", 200),
+        (&leader, "system:serviceaccount:red:two", 429),
+        (&leader, "system:serviceaccount:blue:one", 200),
+    ] {
+        let watch = replica.watch(user).await;
+        assert_eq!(watch.0.status(), code, "{user}");
+        open.push(watch);
+    }
+    drop(open);
+    let returned = async { while standby.watch("oidc:bob").await.0.status() != 200 {} };
+    let returned = tokio::time::timeout(Duration::from_secs(60), returned).await;
+    returned.expect("a closed watch returns its permits");
 }

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use attribution::{Resolver, RouteStatus};
 use audit::transport::{MemoryTransport, RedisTransport};
-use audit::{Endpoint, Metrics, Settings, Tls, TlsFiles, Transport};
+use audit::{Endpoint, Metrics, Settings, Transport};
 use board::metrics::Registrar;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use model::{TypeId, Uid};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::json;
+use serving::{ClientAuth, ServingCertificate, TlsError, TlsFiles};
 use testkit::pki::{Authority, CertifiedKey};
 use testkit::redis::Redis;
 use testkit::{Workbench, wait};
@@ -43,7 +44,11 @@ struct Server {
 }
 
 impl Server {
-    async fn start(settings: Settings, tls: Option<Tls>, transport: impl Transport) -> Self {
+    async fn start(
+        settings: Settings,
+        tls: Option<Arc<ServingCertificate>>,
+        transport: impl Transport,
+    ) -> Self {
         let mut registrar = Registrar::new("test");
         let metrics = Metrics::register(&mut registrar).unwrap();
         let resolver = Resolver::new(
@@ -155,8 +160,14 @@ fn install(directory: &Workbench, authority: &Authority) -> TlsFiles {
     TlsFiles {
         certificate: directory.write("tls.crt", keys.certificate).unwrap(),
         key: directory.write("tls.key", keys.key).unwrap(),
-        client_ca: directory.write("ca.crt", authority.certificate()).unwrap(),
+        client_ca: Some(directory.write("ca.crt", authority.certificate()).unwrap()),
     }
+}
+
+fn load(files: &TlsFiles, http2: bool) -> Result<Arc<ServingCertificate>, TlsError> {
+    let certificate = ServingCertificate::new(ClientAuth::Required).with_http2(http2);
+    certificate.install(files.read()?)?;
+    Ok(Arc::new(certificate))
 }
 
 #[tokio::test]
@@ -196,7 +207,10 @@ async fn only_clients_of_the_ca_get_in_and_rotated_files_apply_without_a_restart
     let [old, new] = ["old", "new"].map(|name| Authority::new(name).unwrap());
     let [old_client, new_client] = [&old, &new].map(|ca| ca.issue_client("api", None).unwrap());
     let files = install(&directory, &old);
-    let tls = Tls::load(files.clone()).unwrap();
+    let tls = load(&files, false).unwrap();
+    let (reloaded, updates) = (Arc::clone(&tls), files.clone().poll());
+    let mut reloader = JoinSet::new();
+    reloader.spawn(async move { reloaded.reload("audit", updates).await });
     let server = Server::start(settings(), Some(tls), MemoryTransport::default()).await;
     let (line, body) = ("POST /audit-webhook/r", event_list(&[]));
     let post = async |trusted, client| server.send_tls(trusted, client, line, &body).await;
@@ -206,7 +220,7 @@ async fn only_clients_of_the_ca_get_in_and_rotated_files_apply_without_a_restart
     assert_eq!(server.send(line, &body).await, None);
 
     directory.write("tls.key", "half written").unwrap();
-    let error = Tls::load(files).err().unwrap().to_string();
+    let error = load(&files, false).err().unwrap().to_string();
     assert!(
         error.contains("tls.key") && !error.contains("half"),
         "{error}"
@@ -231,7 +245,7 @@ async fn a_bound_sender_reaches_only_the_routes_in_its_subject() {
         bind_routes: true,
         ..settings()
     };
-    let tls = Tls::load(install(&directory, &ca)).unwrap();
+    let tls = load(&install(&directory, &ca), false).unwrap();
     let server = Server::start(settings, Some(tls), MemoryTransport::default()).await;
     let mut events = [created("one"), created("two"), created("three")];
     events[0]["annotations"] = json!({"cluster": "theirs"});
@@ -295,15 +309,13 @@ async fn without_redis_the_sender_is_asked_to_retry_and_this_replica_still_knows
 }
 
 #[tokio::test]
-async fn http2_is_served_only_when_it_is_enabled_and_the_expiry_is_reported() {
+async fn http2_is_served_only_when_it_is_enabled() {
     let directory = Workbench::new("audit").unwrap();
     let authority = Authority::new("ca").unwrap();
     let client = authority.issue_client("api", None).unwrap();
     let files = install(&directory, &authority);
-    let expiry = prometheus::IntGauge::new("expiry", "help").unwrap();
     let connect = async |http2| {
-        let tls = Tls::load(files.clone()).unwrap().with_http2(http2);
-        let tls = tls.reporting_expiry_to(expiry.clone());
+        let tls = load(&files, http2).unwrap();
         let server = Server::start(settings(), Some(tls), MemoryTransport::default()).await;
         (
             server.connect_tls(&authority, Some(&client), b"h2").await,
@@ -328,5 +340,4 @@ async fn http2_is_served_only_when_it_is_enabled_and_the_expiry_is_reported() {
         200
     );
     assert_eq!(server.creator("r", "one").await, "ann");
-    assert!(expiry.get() > 0);
 }

@@ -13,7 +13,6 @@ mod record;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use aggregation::Leader;
 use anyhow::{anyhow, bail};
 use branch::cycle::Fence;
 use futures::StreamExt as _;
@@ -23,6 +22,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
 use kube::api::PostParams;
 use prometheus::IntGauge;
+use serving::Leader;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;

@@ -1,42 +1,19 @@
-//! A minimal HTTP server: binds an address and serves a handler function.
+//! Binds an address, and serves the GET requests of probes and scrapes on it.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use http::request::Parts;
-use http::{Method, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode};
 use http_body_util::Full;
-use hyper::body::Incoming;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinSet;
+use serving::{Incoming, Limits, Server};
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::security::Security;
 use crate::flags::value::{Listen, ListenAddress};
-
-/// Most connections at a time. Probes and scrapes need a handful; more wait in the kernel's queue.
-const MAX_CONNECTIONS: usize = 64;
-
-/// Timeout for reading request headers, so that an idle client frees its connection slot.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Time after which a connection is closed, because HTTP/2 has no timeout for an idle client.
-const CONNECTION_LIFETIME: Duration = Duration::from_secs(300);
-
-/// Maximum time that open connections get to finish when the server stops.
-const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Delay after a failed `accept`, for example when file descriptors run out.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Answers a path and a query, or `None` for "not found".
 pub type Answer = Arc<dyn Fn(&str, Option<&str>) -> Option<Response<Full<Bytes>>> + Send + Sync>;
@@ -115,87 +92,19 @@ pub async fn serve(
     security: Option<Arc<Security>>,
     shutdown: CancellationToken,
 ) {
-    let mut connections = JoinSet::new();
-    loop {
-        tokio::select! {
-            biased;
-            () = shutdown.cancelled() => break,
-            Some(ended) = connections.join_next(), if !connections.is_empty() => report(bound.server, ended),
-            accepted = bound.listener.accept(), if connections.len() < MAX_CONNECTIONS => match accepted {
-                Ok((stream, _)) => {
-                    connections.spawn(connect(stream, Arc::clone(&answer), security.clone(), shutdown.clone()));
-                }
-                Err(error) => {
-                    tracing::warn!(server = bound.server, %error, "cannot accept a connection");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            },
-        }
-    }
-    drop(bound.listener);
-    let finish = async { while connections.join_next().await.is_some() {} };
-    if tokio::time::timeout(STOP_TIMEOUT, finish).await.is_err() {
-        connections.shutdown().await;
-    }
-}
-
-fn report(server: &'static str, ended: Result<(), tokio::task::JoinError>) {
-    if let Err(error) = ended {
-        tracing::error!(server, %error, "a connection ended with an internal error");
-    }
-}
-
-async fn connect(
-    stream: TcpStream,
-    answer: Answer,
-    security: Option<Arc<Security>>,
-    shutdown: CancellationToken,
-) {
-    let Some(acceptor) = security.as_ref().map(|security| security.acceptor.clone()) else {
-        return converse(stream, false, answer, None, shutdown).await;
+    let certificate = security.as_ref().map(|it| Arc::clone(&it.certificate));
+    // Keep-alive saves only a TLS handshake here, and without it no client can keep a connection by asking often.
+    let limits = Limits {
+        idle: Limits::DEFAULT.idle.filter(|_| certificate.is_some()),
+        ..Limits::DEFAULT
     };
-    let handshake = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
-    match handshake.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-        Ok(stream) => {
-            let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
-            converse(stream, is_http2, answer, security, shutdown).await;
-        }
-        Err(error) => tracing::debug!(%error, "a TLS handshake failed"),
-    }
-}
-
-async fn converse(
-    stream: impl AsyncRead + AsyncWrite + Unpin + 'static,
-    is_http2: bool,
-    answer: Answer,
-    security: Option<Arc<Security>>,
-    shutdown: CancellationToken,
-) {
-    let service = service_fn(move |request: http::Request<Incoming>| {
+    let handler = move |request: Request<Incoming>| {
         let (answer, security) = (Arc::clone(&answer), security.clone());
         let (head, _) = request.into_parts();
-        async move { Ok::<_, Infallible>(respond(&head, &answer, security.as_deref()).await) }
-    });
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder
-        .http1()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT);
-    let builder = if is_http2 {
-        builder.http2_only()
-    } else {
-        builder.http1_only()
+        async move { respond(&head, &answer, security.as_deref()).await }
     };
-    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
-    tokio::select! {
-        ended = connection.as_mut() => if let Err(error) = ended {
-            tracing::debug!(%error, "a client disconnected during a request");
-        },
-        _ = tokio::time::timeout(CONNECTION_LIFETIME, shutdown.cancelled()) => {
-            connection.as_mut().graceful_shutdown();
-            tokio::time::timeout(STOP_TIMEOUT, connection).await.ok();
-        }
-    }
+    let server = Server::new(bound.server, limits, certificate);
+    server.serve(bound.listener, shutdown, handler).await;
 }
 
 async fn respond(
@@ -227,6 +136,8 @@ fn plain(status: StatusCode, text: &'static str) -> Response<Full<Bytes>> {
 #[cfg(test)]
 mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpStream;
+    use tokio::task::JoinSet;
 
     use super::*;
     use crate::flags::value::listen;
@@ -282,22 +193,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_idle_connection_does_not_hold_up_the_end() {
+    async fn an_address_without_a_host_takes_ipv4_and_ipv6() {
         let bound = bind("test", &listen(":0").unwrap()).await.unwrap().unwrap();
-        let address = bound.address();
-        let shutdown = CancellationToken::new();
-        let mut servers = JoinSet::new();
-        servers.spawn(serve(bound, Arc::new(|_, _| None), None, shutdown.clone()));
-        let mut idle = TcpStream::connect(("127.0.0.1", address.port()))
-            .await
-            .unwrap();
-        idle.write_all(b"GET / HTTP/1.1\r\nHost: t\r\n\r\n")
-            .await
-            .unwrap();
-        let mut first = [0; 12];
-        idle.read_exact(&mut first).await.unwrap();
-        shutdown.cancel();
-        servers.join_next().await.unwrap().unwrap();
+        let port = bound.address().port();
+        assert!(TcpStream::connect(("127.0.0.1", port)).await.is_ok());
+        let has_ipv6 = TcpListener::bind("[::1]:0").await.is_ok();
+        assert_eq!(TcpStream::connect(("::1", port)).await.is_ok(), has_ipv6);
     }
 
     #[tokio::test]

@@ -1,6 +1,6 @@
 //! The probe and metrics servers.
 //!
-//! Both respond from memory. [`listener`] serves HTTP, [`readiness`] and [`health`] implement the probes, [`scrape`]
+//! Both respond from memory. [`listener`] binds and routes, [`readiness`] and [`health`] implement the probes, [`scrape`]
 //! encodes the metrics, and [`security`] protects them with TLS and reviews.
 
 pub mod health;

@@ -1,6 +1,6 @@
 //! Settings of author attribution.
 
-use audit::TlsFiles;
+use serving::TlsFiles;
 
 use super::RedisAccess;
 use crate::environment::Environment;
@@ -56,7 +56,7 @@ pub(super) fn settings(flags: &Flags, environment: &Environment) -> Option<Attri
             .map(|directory| TlsFiles {
                 certificate: directory.join(&ingress.audit_cert_name),
                 key: directory.join(&ingress.audit_cert_key),
-                client_ca: (ingress.audit_client_ca_path).join(&ingress.audit_client_ca_name),
+                client_ca: Some((ingress.audit_client_ca_path).join(&ingress.audit_client_ca_name)),
             }),
         redis: uses_redis(flags).then(|| RedisAccess::new(flags, environment)),
     })

@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
 use attribution::Resolver;
 use audit::transport::{MemoryTransport, RedisTransport};
-use audit::{Endpoint, Tls, Transport};
+use audit::{Endpoint, Transport};
+use serving::{ClientAuth, ServingCertificate, TlsFiles};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::certificates;
 use crate::metrics::Metrics;
 use crate::servers;
 use crate::settings::Settings;
@@ -49,10 +51,8 @@ impl Attribution {
             running.shutdown.clone(),
         ));
         if let Some(bound) = servers::bind("audit", &own.listen).await? {
-            let tls = own.tls.clone().map(Tls::load).transpose()?.map(|tls| {
-                tls.with_http2(settings.servers.http2)
-                    .reporting_expiry_to(metrics.certificate_expiry.with(["audit"]))
-            });
+            let load = |files| running.load_certificate(files, settings.servers.http2, metrics);
+            let tls = own.tls.as_ref().map(load).transpose()?;
             if tls.is_none() {
                 tracing::warn!(
                     "--audit-insecure: anybody who reaches the audit port can set commit authors"
@@ -71,6 +71,21 @@ impl Attribution {
         settings.resolver = Some(resolver.clone());
         running.resolver = Some(resolver);
         Ok(running)
+    }
+
+    fn load_certificate(
+        &mut self,
+        files: &TlsFiles,
+        http2: bool,
+        metrics: &Metrics,
+    ) -> anyhow::Result<Arc<ServingCertificate>> {
+        let certificate = ServingCertificate::new(ClientAuth::Required).with_http2(http2);
+        let certificate = certificates::measured("audit", certificate, &metrics.certificate_expiry);
+        let reloader =
+            certificates::load_files("audit", &certificate, files, self.shutdown.clone());
+        self.tasks
+            .spawn(reloader.context("cannot load the certificates of the audit listener")?);
+        Ok(certificate)
     }
 
     /// Returns once a task has ended before the shutdown.

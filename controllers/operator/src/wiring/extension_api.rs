@@ -7,25 +7,25 @@ use std::time::Duration;
 use aggregation::answer::VersionInfo;
 use aggregation::authorize::{CachedAccess, CachedTokens};
 use aggregation::kube_access::KubeAccess;
-use aggregation::server::{ApiServer, Limits, Parts};
-use aggregation::tls::ServingCertificate;
+use aggregation::server::{ApiServer, Limits, Parts, serving_certificate};
 use aggregation::trust::{TrustPublisher, watch::watch_config_map};
 use anyhow::anyhow;
 use apiservice::{
-    ApiName, Availability, CertificateKeeper, CertificateReader, Departure, RegistrationKeeper,
-    RegistrationMode, RegistrationPlan, Replicas, SecretName, ServiceName, ServingNames, TlsMode,
-    cluster_role_owner,
+    ApiName, Availability, CertificateKeeper, Departure, RegistrationKeeper, RegistrationMode,
+    RegistrationPlan, Replicas, SecretName, ServiceName, ServingNames, TlsMode, cluster_role_owner,
 };
 use board::DirectoryReader;
 use board::metrics::Family;
 use jiff::Timestamp;
 use prometheus::IntGauge;
+use serving::ServingCertificate;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use views::Projector;
 
 use super::api_availability::{self, AvailabilityMetrics};
+use super::certificates;
 use crate::build_info;
 use crate::flags::api::{self as flags, Registration};
 use crate::leader_election::Leadership;
@@ -41,7 +41,7 @@ const GRACE: Duration = Duration::from_millis(500);
 
 /// The tasks of the extension API; none when it is off.
 pub(super) struct ExtensionApi {
-    tasks: JoinSet<anyhow::Result<()>>,
+    tasks: JoinSet<()>,
     registration: Option<Registered>,
     /// Changes of the APIService's availability, until `publish_availability` takes them.
     availability: Option<mpsc::Receiver<Availability>>,
@@ -103,17 +103,17 @@ impl ExtensionApi {
             name: settings.service.name.to_string(),
             port: settings.service.port,
         };
-        let certificate = Arc::new(ServingCertificate::new());
+        let certificate = certificates::measured("api", serving_certificate(), &certificate_expiry);
         let issuer = certificate_keeper(settings, client.clone(), &service);
         api.spawn_until_stop(|stop| issuer.clone().run(stop));
-        let (issued, served) = (issuer.reader(), Arc::clone(&certificate));
-        api.spawn_until_stop(|stop| install_certificates(issued, served, certificate_expiry, stop));
+        let (issued, served) = (
+            certificates::from_secret(issuer.reader()),
+            Arc::clone(&certificate),
+        );
+        api.spawn_until_stop(|stop| certificates::reload("api", served, issued, stop));
         let replicas = advertised.map(|own| replicas(own, Arc::clone(&certificate)));
         let server = api.server(client.clone(), backend, certificate);
-        let (listener, stop) = (bound.into_listener(), api.stop.clone());
-        let serving = Arc::clone(&server);
-        api.tasks
-            .spawn(async move { Ok(serving.serve(listener, stop).await?) });
+        api.spawn_until_stop(|stop| Arc::clone(&server).serve(bound.into_listener(), stop));
         let ready = readiness.clone();
         api.spawn_until_stop(|stop| report_readiness(server, ready, stop));
         api.register(settings, client, service, issuer, replicas, readiness)
@@ -237,8 +237,7 @@ impl ExtensionApi {
     pub(super) async fn failed(&mut self) -> anyhow::Error {
         match self.tasks.join_next().await {
             None => std::future::pending().await,
-            Some(Ok(Ok(()))) => anyhow!("an extension API task exited unexpectedly"),
-            Some(Ok(Err(error))) => error.context("the extension API failed"),
+            Some(Ok(())) => anyhow!("an extension API task exited unexpectedly"),
             Some(Err(error)) => anyhow!(error).context("an extension API task panicked"),
         }
     }
@@ -274,11 +273,7 @@ impl ExtensionApi {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let work = task(self.stop.clone());
-        self.tasks.spawn(async move {
-            work.await;
-            Ok(())
-        });
+        self.tasks.spawn(task(self.stop.clone()));
     }
 }
 
@@ -307,29 +302,6 @@ fn replicas(own: SocketAddr, certificate: Arc<ServingCertificate>) -> Replicas {
             let certificate = Arc::clone(&certificate);
             Box::pin(async move { aggregation::replica::is_ready(address, &certificate).await })
         }),
-    }
-}
-
-/// Hands each new certificate to the listener.
-async fn install_certificates(
-    mut reader: CertificateReader,
-    certificate: Arc<ServingCertificate>,
-    expiry: Family<IntGauge, 1>,
-    stop: CancellationToken,
-) {
-    loop {
-        let serving = reader.borrow_and_update().clone();
-        if let Some(serving) = serving {
-            if let Err(error) = certificate.install(&serving.chain, serving.key.expose()) {
-                tracing::error!(%error, "the serving certificate cannot be used; keeping the previous one");
-            } else if let Some(expires) = serving.expires {
-                expiry.with(["api"]).set(expires.as_second());
-            }
-        }
-        tokio::select! {
-            () = stop.cancelled() => return,
-            changed = reader.changed() => if changed.is_err() { stop.cancelled().await; return },
-        }
     }
 }
 

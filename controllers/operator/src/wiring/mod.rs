@@ -6,6 +6,7 @@
 
 pub(crate) mod api_availability;
 mod attribution;
+mod certificates;
 mod control;
 mod extension_api;
 mod push_receiver;
@@ -13,11 +14,11 @@ mod shutdown;
 
 use std::sync::Arc;
 
-use aggregation::ServingCertificate;
 use anyhow::Context;
 use board::DirectoryWriter;
 use board::metrics::Family;
 use prometheus::{IntGauge, Registry};
+use serving::{ClientAuth, ServingCertificate};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -25,7 +26,7 @@ use self::attribution::Attribution;
 use crate::flags::value::Listen;
 use crate::leader_election::{Addresses, Election};
 use crate::metrics::Metrics;
-use crate::servers::security::{CertificateFiles, Security, install_self_signed};
+use crate::servers::security::{Security, self_signed};
 use crate::servers::{self, Bound, Readiness, health, scrape};
 use crate::settings::{MetricsSecurity, Settings};
 use control::Control;
@@ -132,32 +133,26 @@ async fn serve_beside(
     }
     if let Some(bound) = servers::bind("metrics", &settings.servers.metrics).await? {
         let answer = Arc::new(move |path: &str, _: Option<&str>| scrape::answer(path, &registry));
-        let certificate = Arc::new(ServingCertificate::new());
-        match &settings.servers.metrics_security {
-            MetricsSecurity::Insecure => {
-                servers.spawn(servers::serve(bound, answer, None, last.clone()));
-                return Ok(servers);
+        let certificate = ServingCertificate::new(ClientAuth::None);
+        let certificate = certificate.with_http2(settings.servers.http2);
+        let certificate = match &settings.servers.metrics_security {
+            MetricsSecurity::Insecure => None,
+            MetricsSecurity::SelfSigned => {
+                certificate.install(self_signed()?)?;
+                Some(Arc::new(certificate))
             }
-            MetricsSecurity::SelfSigned => install_self_signed(&certificate)?,
-            MetricsSecurity::Files(paths) => {
-                let files = CertificateFiles {
-                    paths: paths.clone(),
-                    certificate: Arc::clone(&certificate),
-                    expiry: certificate_expiry.with(["metrics"]),
-                };
-                files
-                    .load()
-                    .context("cannot load the certificate in --metrics-cert-path")?;
-                servers.spawn(files.reload(last.clone()));
+            MetricsSecurity::Files(files) => {
+                let certificate =
+                    certificates::measured("metrics", certificate, certificate_expiry);
+                let reloader =
+                    certificates::load_files("metrics", &certificate, files, last.clone());
+                servers
+                    .spawn(reloader.context("cannot load the certificate in --metrics-cert-path")?);
+                Some(certificate)
             }
-        }
-        let security = Security::new(certificate, settings.servers.http2, client.clone())?;
-        servers.spawn(servers::serve(
-            bound,
-            answer,
-            Some(Arc::new(security)),
-            last.clone(),
-        ));
+        };
+        let security = certificate.map(|it| Arc::new(Security::new(it, client.clone())));
+        servers.spawn(servers::serve(bound, answer, security, last.clone()));
     }
     Ok(servers)
 }

@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use board::metrics::Registrar;
 use receiver::{
-    Backend, Destination, Endpoint, Handler, Limits, Metrics, Push, Rejection, Routed, Sender,
-    Token,
+    Backend, Endpoint, Handler, Limits, Metrics, Push, Rejection, Routed, Sender, Token,
 };
+use serving::{Forwarder, Leader};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -64,10 +65,10 @@ struct Server {
 impl Server {
     /// Starts a server that times out no sooner than `timeout`.
     async fn start(timeout: Duration) -> Self {
-        Self::start_replica(timeout, Destination::Local).await
+        Self::start_replica(timeout, Forwarder::default()).await
     }
 
-    async fn start_replica(timeout: Duration, destination: Destination) -> Self {
+    async fn start_replica(timeout: Duration, forwarder: Forwarder) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let counts = Arc::new(Counts::default());
@@ -76,8 +77,7 @@ impl Server {
             timeout,
             ..Limits::default()
         };
-        let handler = Handler::new(OneReceiver(Arc::clone(&counts)), limits, metrics);
-        let handler = handler.routed_by(move || destination);
+        let handler = Handler::new(OneReceiver(Arc::clone(&counts)), limits, forwarder, metrics);
         let mut task = JoinSet::new();
         task.spawn(receiver::serve(listener, handler, CancellationToken::new()));
         Self {
@@ -185,7 +185,12 @@ async fn a_slow_body_times_out_and_frees_its_slot() {
 #[tokio::test]
 async fn a_standby_forwards_a_delivery_once_and_the_leader_verifies_it() {
     let leader = Server::start(NEVER).await;
-    let standby = Server::start_replica(NEVER, Destination::Leader(leader.address)).await;
+    let leaders = [Leader::At(leader.address), Leader::Unknown].map(watch::Sender::new);
+    let following = |leader: &watch::Sender<Leader>| Forwarder {
+        leader: Some(leader.subscribe()),
+        loaded: None,
+    };
+    let standby = Server::start_replica(NEVER, following(&leaders[0])).await;
     assert_eq!(
         status(&standby.send("POST /current", TOKEN, PUSH).await),
         "202"
@@ -194,8 +199,13 @@ async fn a_standby_forwards_a_delivery_once_and_the_leader_verifies_it() {
         status(&standby.send("POST /current", "wrong", PUSH).await),
         "404"
     );
-    for destination in [Destination::Leader(standby.address), Destination::Nowhere] {
-        let other = Server::start_replica(NEVER, destination).await;
+    let outdated = watch::Sender::new(Leader::At(standby.address));
+    let loading = Forwarder {
+        leader: None,
+        loaded: Some(CancellationToken::new()),
+    };
+    for forwarder in [following(&outdated), following(&leaders[1]), loading] {
+        let other = Server::start_replica(NEVER, forwarder).await;
         assert_eq!(
             status(&other.send("POST /current", TOKEN, PUSH).await),
             "503"

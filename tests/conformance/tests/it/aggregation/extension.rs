@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use aggregation::answer::VersionInfo;
 use aggregation::authorize::{CachedAccess, CachedTokens};
-use aggregation::server::Parts;
+use aggregation::server::{Parts, serving_certificate};
 use aggregation::trust::watch::watch_config_map;
 use aggregation::{
-    ApiGroup, ApiServer, KubeAccess, Limits, Revisions, ServingCertificate, SnapshotPublisher,
-    TrustPublisher,
+    ApiGroup, ApiServer, KubeAccess, Limits, Revisions, SnapshotPublisher, TrustPublisher,
 };
 use anyhow::{Context, Result, ensure};
 use apiservice::{
@@ -19,6 +18,7 @@ use apiservice::{
 };
 use jiff::Timestamp;
 use serde_json::Value;
+use serving::{Bundle, ServingCertificate};
 use testkit::pki::CertifiedKey;
 use testkit::{ControlPlane, Kubeconfig, Kubectl, wait};
 use tokio::net::TcpListener;
@@ -256,20 +256,20 @@ impl Running {
         let mut certificate_reader = keeper.reader();
         tasks.spawn(keeper.run(tokens.background.clone()));
 
-        let certificate = Arc::new(ServingCertificate::new());
+        let certificate = Arc::new(serving_certificate());
         let serving = certificate_reader
             .wait_for(Option::is_some)
             .await?
             .clone()
             .context("a certificate was published")?;
-        certificate.install(&serving.chain, serving.key.expose())?;
+        certificate.install(Bundle::new(&serving.chain, serving.key.expose()))?;
 
         let trust = TrustPublisher::new();
         let server = server(&client, &trust, certificate, tokens.leaving.clone());
         let (watching, cancel) = (client.clone(), tokens.background.clone());
         tasks.spawn(async move { watch_config_map(watching, &trust, cancel).await });
         let (serving_server, stop) = (server.clone(), tokens.stop.clone());
-        tasks.spawn(async move { serving_server.serve(listener, stop).await.unwrap() });
+        tasks.spawn(serving_server.serve(listener, stop));
         wait::until("the server to be ready", wait::GENEROUS, || {
             server.is_ready().then_some(())
         })?;
