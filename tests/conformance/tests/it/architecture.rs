@@ -17,7 +17,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("manifests", &["model", "sops", "yaml"]),
     ("repository", &["model"]),
     ("board", &["model"]),
-    ("receiver", &["model", "board"]),
+    ("serving", &[]),
+    ("receiver", &["model", "board", "serving"]),
     ("machine", &["model", "manifests", "gotemplate", "board"]),
     // `sops` for sensitive content in the journal.
     (
@@ -32,7 +33,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     ("attribution", &["model", "board"]),
-    ("audit", &["model", "board", "attribution"]),
+    ("audit", &["model", "board", "attribution", "serving"]),
     ("source", &["model", "policy", "board", "attribution"]),
     // `manifests` for the catalog of kinds that a source hands to a branch writer.
     (
@@ -62,7 +63,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "applier",
         ],
     ),
-    ("aggregation", &[]),
+    ("aggregation", &["serving"]),
     ("views", &["model", "board", "aggregation"]),
     (
         "preview",
@@ -112,6 +113,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "views",
             "preview",
             "apiservice",
+            "serving",
         ],
     ),
 ];
@@ -379,7 +381,8 @@ fn pure_crates_call_nothing_that_acts() {
 
 #[test]
 fn the_generic_api_server_knows_no_word_of_our_domain() {
-    for (path, text) in sources("apiserver/aggregation/src") {
+    let folders = ["apiserver/aggregation/src", "controllers/serving/src"];
+    for (path, text) in folders.into_iter().flat_map(sources) {
         let text = text.to_lowercase();
         for word in DOMAIN_WORDS {
             assert!(!text.contains(word), "{} says {word:?}", path.display());
