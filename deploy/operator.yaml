@@ -505,7 +505,7 @@ spec:
             - "--author-attribution-collection-window=30s"
             - "--author-attribution-collection-uid-cap=10000"
             - "--author-attribution-audit-route-annotation-key="
-            - "--audit-bind-address=0.0.0.0:9444"
+            - "--audit-bind-address=:9444"
             - "--audit-bind-routes=false"
             - "--audit-max-request-body-bytes=10485760"
             - "--audit-read-timeout=15s"

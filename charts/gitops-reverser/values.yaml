@@ -215,7 +215,7 @@ servers:
       readers: []
   # -- The audit webhook endpoint; served only with attribution.enabled.
   audit:
-    bindAddress: 0.0.0.0:9444
+    bindAddress: ":9444"
     # -- Must be the port of bindAddress.
     port: 9444
     # -- Let a sender post only to the routes that the subject of its certificate names.

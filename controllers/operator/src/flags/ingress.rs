@@ -14,7 +14,7 @@ use super::value::{Listen, go_bool, listen, positive_count, positive_duration};
 #[command(next_help_heading = "Ingress")]
 pub struct IngressFlags {
     /// Address at which API servers deliver audit events; served only with attribution.
-    #[arg(long, value_name = "ADDRESS", default_value = "0.0.0.0:9444", value_parser = listen)]
+    #[arg(long, value_name = "ADDRESS", default_value = ":9444", value_parser = listen)]
     pub audit_bind_address: Listen,
 
     /// Directory of the audit listener's certificate; required unless the listener is insecure.
