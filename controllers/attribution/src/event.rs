@@ -336,6 +336,18 @@ impl<'a> Event<'a> {
         if resource.is_empty() || name.is_empty() != is_collection {
             return Err(Dropped::NoFact);
         }
+        let keys = [
+            group,
+            resource,
+            &self.namespace,
+            &object.namespace,
+            &name,
+            &object.uid,
+            &object.resource_version,
+        ];
+        if keys.iter().any(|key| key.len() > MAX_STRING_BYTES) {
+            return Err(Dropped::NoFact);
+        }
         // The API server reports a Namespace as if it were inside itself.
         let is_namespace = group.is_empty() && resource == "namespaces";
         Ok(Fact {

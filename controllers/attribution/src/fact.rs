@@ -74,14 +74,34 @@ impl Fact {
         )
     }
 
-    /// Returns how many entries the fact counts for against the caps: a uid set takes the memory of many facts.
+    /// Returns how many entries the fact counts for against the caps: a uid set or long strings take the memory of many
+    /// facts.
     pub fn weight(&self) -> usize {
-        match &self.action {
+        let (uids, detail) = match &self.action {
             Action::DeleteCollection {
-                uids: Some(uids), ..
-            } => 1 + uids.len() / 16,
-            _ => 1,
-        }
+                uids,
+                label_selector,
+            } => (uids.as_ref(), label_selector.as_ref()),
+            Action::Patch { manager, .. } => (None, Some(manager)),
+            _ => (None, None),
+        };
+        let author = &self.author;
+        let strings = [
+            &self.route,
+            &self.namespace,
+            &self.name,
+            &self.uid,
+            &self.resource_version,
+            &author.username,
+        ]
+        .into_iter()
+        .chain(&author.display_name)
+        .chain(&author.email)
+        .chain(&author.impersonated_by)
+        .chain(detail)
+        .chain(uids.into_iter().flatten());
+        let bytes: usize = strings.map(String::len).sum();
+        1 + (uids.map_or(0, BTreeSet::len) / 16).max(bytes / 1024)
     }
 }
 

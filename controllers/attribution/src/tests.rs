@@ -305,6 +305,26 @@ fn each_event_of_a_shared_stream_names_its_route() {
 }
 
 #[test]
+fn long_strings_count_against_the_caps_and_an_oversized_key_yields_no_fact() {
+    let weights = |user: &str, path: &str, length: usize| {
+        let mut event = event(user, "create", 0, object("1"));
+        *event.pointer_mut(path).unwrap() = json!("x".repeat(length));
+        facts(&[event]).iter().map(Fact::weight).collect::<Vec<_>>()
+    };
+    for path in [
+        "/objectRef/name",
+        "/objectRef/namespace",
+        "/responseObject/metadata/uid",
+        "/responseObject/metadata/resourceVersion",
+    ] {
+        assert_eq!(weights("ann", path, 253), [1]);
+        assert_eq!(weights(&"a".repeat(1024), path, 1024), [3]);
+        assert!(weights("ann", path, 1025).is_empty());
+    }
+    assert!(weights("ann", "/objectRef/resource", 1025).is_empty());
+}
+
+#[test]
 fn an_odd_patch_body_does_not_fail_its_batch() {
     let deep = format!("{}{}", "[".repeat(5000), "]".repeat(5000));
     for body in [

@@ -172,7 +172,7 @@ impl Endpoint {
         let bytes = read.map_err(|_| Rejection::Incomplete)??;
         let endpoint = Arc::clone(self);
         // The permit goes with the bytes: the thread keeps running when the request is dropped.
-        let extract = move || (endpoint.extract(&bytes, route.as_deref(), &sender), permit);
+        let extract = move || (endpoint.extract(bytes, route.as_deref(), &sender), permit);
         let store = async {
             let extracted = tokio::task::spawn_blocking(extract).await;
             let (extraction, _permit) = extracted.map_err(|_| Rejection::NotStored)?;
@@ -214,7 +214,7 @@ impl Endpoint {
 
     fn extract(
         &self,
-        body: &[u8],
+        body: Vec<u8>,
         route: Option<&str>,
         sender: &[String],
     ) -> Result<Extraction, Rejection> {
@@ -224,7 +224,7 @@ impl Endpoint {
             None => Routing::Annotation(annotation.unwrap_or_default()),
         };
         // Patches are embedded as clients sent them, so invalid UTF-8 must not fail the batch.
-        let body = String::from_utf8_lossy(body);
+        let body = into_text(body);
         let events = read_list(&body, routing, self.settings.collection_uid_cap);
         let mut extraction = Extraction::default();
         for event in events.map_err(|_| Rejection::Undecodable)? {
@@ -292,6 +292,16 @@ impl Endpoint {
         }
         due
     }
+}
+
+/// Replaces invalid UTF-8 with question marks, in place: replacement characters would triple the size.
+fn into_text(mut bytes: Vec<u8>) -> String {
+    let mut rest = &mut bytes[..];
+    while let Err(error) = std::str::from_utf8(rest) {
+        rest = &mut rest[error.valid_up_to()..];
+        rest[0] = b'?';
+    }
+    String::from_utf8(bytes).unwrap_or_default()
 }
 
 async fn read(body: &mut Incoming, limit: u32) -> Result<Vec<u8>, Rejection> {

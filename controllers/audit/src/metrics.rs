@@ -4,6 +4,10 @@ use attribution::event::Labels;
 use board::metrics::{Family, FamilySpec, RegisterError, Registrar};
 use prometheus::{Histogram, IntCounter, IntGauge};
 
+/// The longest API group, and the longest version or resource, that Kubernetes allows.
+const MAX_GROUP_BYTES: usize = 253;
+const MAX_NAME_BYTES: usize = 63;
+
 const EVENTS: FamilySpec<6> = FamilySpec {
     name: "audit_events_total",
     labels: [
@@ -110,8 +114,20 @@ impl Metrics {
             resource,
             verb,
         } = labels;
+        let group = bounded(group, MAX_GROUP_BYTES);
+        let [version, resource, verb] =
+            [version, resource, verb].map(|it| bounded(it, MAX_NAME_BYTES));
         self.events
             .with([outcome, category, group, version, resource, verb])
             .inc();
+    }
+}
+
+/// The labels of a failed request come from its URL, which any user of the cluster can choose.
+fn bounded(label: &str, max_bytes: usize) -> &str {
+    if label.len() <= max_bytes {
+        label
+    } else {
+        "invalid"
     }
 }

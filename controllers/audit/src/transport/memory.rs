@@ -8,8 +8,9 @@ use tokio::sync::{Mutex, mpsc};
 
 use super::{Batch, Transport, TransportError};
 
-/// How many appends may be unread.
-const CAPACITY: usize = 32;
+/// How many batches may be unread.
+const CAPACITY: usize = 64;
+const FACTS_PER_BATCH: usize = 128;
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The transport for a single replica. Its facts are lost at a restart.
@@ -36,8 +37,11 @@ impl Transport for MemoryTransport {
 
     fn append<'a>(&'a self, facts: &'a [Fact]) -> BoxFuture<'a, Result<(), TransportError>> {
         Box::pin(async move {
-            let sent = self.sender.send_timeout(facts.to_vec(), TIMEOUT).await;
-            sent.map_err(|_| TransportError("the in-memory fact queue is full".to_owned()))
+            for batch in facts.chunks(FACTS_PER_BATCH) {
+                let sent = self.sender.send_timeout(batch.to_vec(), TIMEOUT).await;
+                sent.map_err(|_| TransportError("the in-memory fact queue is full".to_owned()))?;
+            }
+            Ok(())
         })
     }
 

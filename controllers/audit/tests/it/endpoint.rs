@@ -202,6 +202,30 @@ async fn bad_requests_get_their_status_and_are_counted() {
 }
 
 #[tokio::test]
+async fn invalid_utf8_fails_no_batch_and_a_long_url_makes_no_long_label() {
+    let server = Server::start(settings(), None, MemoryTransport::default()).await;
+    let mut events = [created("one"), created("two")];
+    events[0]["requestObject"] = json!("~~é~");
+    events[0]["user"]["username"] = json!("zoë");
+    let long = "x".repeat(254);
+    events[1]["objectRef"] = json!({"apiGroup": long, "apiVersion": long, "resource": long});
+    let text = event_list(&events);
+    let body: Vec<u8> = text
+        .bytes()
+        .map(|it| if it == b'~' { 0xe2 } else { it })
+        .collect();
+    let mut stream = TcpStream::connect(server.address).await.unwrap();
+    let head = head("POST /audit-webhook/r", body.len());
+    stream
+        .write_all(&[head.as_bytes(), &body].concat())
+        .await
+        .unwrap();
+    assert_eq!(server.creator("r", "one").await, "zoë");
+    let metrics = server.metrics();
+    assert!(metrics.contains("resource=\"invalid\"") && !metrics.contains(&long));
+}
+
+#[tokio::test]
 async fn only_clients_of_the_ca_get_in_and_rotated_files_apply_without_a_restart() {
     let directory = Workbench::new("audit").unwrap();
     let [old, new] = ["old", "new"].map(|name| Authority::new(name).unwrap());

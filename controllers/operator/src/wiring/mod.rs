@@ -132,7 +132,8 @@ async fn serve_beside(
         servers.spawn(servers::serve(bound, answer, None, last.clone()));
     }
     if let Some(bound) = servers::bind("metrics", &settings.servers.metrics).await? {
-        let answer = Arc::new(move |path: &str, _: Option<&str>| scrape::answer(path, &registry));
+        let scraper = scrape::Scraper::new(registry);
+        let answer = Arc::new(move |path: &str, _: Option<&str>| scraper.answer(path));
         let certificate = ServingCertificate::new(ClientAuth::None);
         let certificate = certificate.with_http2(settings.servers.http2);
         let certificate = match &settings.servers.metrics_security {
