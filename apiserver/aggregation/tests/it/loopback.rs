@@ -70,7 +70,7 @@ impl TokenReview for Rules {
 struct Running {
     front: Authority,
     clients: Authority,
-    serving: Authority,
+    serving: Arc<Authority>,
     certificate: Arc<ServingCertificate>,
     trust: TrustPublisher,
     server: Arc<ApiServer>,
@@ -89,7 +89,7 @@ async fn start(limits: Limits) -> Running {
 }
 
 async fn start_loading(limits: Limits, group: aggregation::ApiGroup) -> Running {
-    let serving = Authority::new("serving-ca");
+    let serving = Arc::new(Authority::new("serving-ca"));
     let certificate = Arc::new(serving_certificate());
     let identity = serving.server("server");
     certificate
@@ -383,7 +383,7 @@ async fn a_new_serving_certificate_is_used_by_the_next_connection() {
         .certificate
         .install(Bundle::new(&identity.chain_pem, &identity.key_pem))
         .unwrap();
-    running.serving = next;
+    running.serving = Arc::new(next);
     assert_eq!(running.ask(None, H2, "/livez", &[]).await.0, 200);
     let other = Authority::new("other").server("server");
     assert!(
@@ -488,7 +488,8 @@ const NO_WAIT: Limits = Limits {
 };
 
 /// Makes two servers a standby and its leader, which serve the same certificate. Each trusts another front proxy.
-fn replicas(standby: Running, leader: Running) -> (Running, Running) {
+fn replicas(standby: Running, mut leader: Running) -> (Running, Running) {
+    leader.serving = Arc::clone(&standby.serving);
     let shared = standby.serving.server("shared");
     for replica in [&standby, &leader] {
         let certificate = &replica.certificate;
