@@ -1,6 +1,6 @@
 //! GitReceiver: the endpoint that a Git host notifies of a push.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::text("Type", ".spec.type"),
     Column::READY,
     Column::REASON,
+    Column::age("Rejected", ".status.lastRejectedDelivery.time"),
     Column::AGE,
     Column::text("Path", ".status.webhookPath").wide(),
     Column::MESSAGE,
@@ -50,6 +51,12 @@ words! {
         GitLab = "gitlab",
         /// Gitea and Forgejo.
         Gitea = "gitea",
+        /// Bitbucket Cloud.
+        BitbucketCloud = "bitbucket-cloud",
+        /// Bitbucket Data Center.
+        BitbucketDataCenter = "bitbucket-data-center",
+        /// Azure DevOps, with the token as the password of basic authentication.
+        AzureDevOps = "azure-devops",
         /// A relay that signs the body with an HMAC.
         GenericHmac = "generic-hmac",
     }
@@ -69,7 +76,42 @@ pub struct GitReceiverStatus {
     /// URL path of the webhook. Empty while there is no token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhook_path: Option<String>,
+    /// The most recent rejected delivery, updated at most once a minute. It stays after later deliveries succeed, and does not affect Ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_rejected_delivery: Option<RejectedDelivery>,
     /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
+}
+
+/// A delivery to the webhook path that was rejected.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RejectedDelivery {
+    /// When it was rejected.
+    pub time: Time,
+    /// Why it was rejected.
+    pub reason: RejectionReason,
+    /// The cause and what to do about it. It never quotes the delivery.
+    pub message: String,
+}
+
+words! {
+    /// Why a delivery was rejected.
+    pub enum RejectionReason {
+        /// The signature or token is missing or wrong.
+        InvalidSignature = "InvalidSignature",
+        /// The path belongs to an earlier token.
+        StalePath = "StalePath",
+        /// The Secret could not be read.
+        TokenUnavailable = "TokenUnavailable",
+        /// The signature is right, but the body is no push event of this type.
+        MalformedPayload = "MalformedPayload",
+        /// The body is larger than 25 MiB.
+        TooLarge = "TooLarge",
+        /// The body was cut off or came too slowly.
+        Incomplete = "Incomplete",
+        /// Too many deliveries were in progress.
+        Overloaded = "Overloaded",
+    }
 }

@@ -22,6 +22,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
+    - jsonPath: .status.lastRejectedDelivery.time
+      name: Rejected
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -58,6 +61,9 @@ spec:
                 - github
                 - gitlab
                 - gitea
+                - bitbucket-cloud
+                - bitbucket-data-center
+                - azure-devops
                 - generic-hmac
                 type: string
             required:
@@ -117,6 +123,32 @@ spec:
               lastHandledReconcileAt:
                 description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
+              lastRejectedDelivery:
+                description: The most recent rejected delivery, updated at most once a minute. It stays after later deliveries succeed, and does not affect Ready.
+                properties:
+                  message:
+                    description: The cause and what to do about it. It never quotes the delivery.
+                    type: string
+                  reason:
+                    description: Why it was rejected.
+                    enum:
+                    - InvalidSignature
+                    - StalePath
+                    - TokenUnavailable
+                    - MalformedPayload
+                    - TooLarge
+                    - Incomplete
+                    - Overloaded
+                    type: string
+                  time:
+                    description: When it was rejected.
+                    format: date-time
+                    type: string
+                required:
+                - message
+                - reason
+                - time
+                type: object
               observedGeneration:
                 description: The metadata.generation that this status reflects.
                 format: int64

@@ -3,6 +3,8 @@
 use board::metrics::{Family, FamilySpec, RegisterError, Registrar};
 use prometheus::IntCounter;
 
+use crate::backend::ReceiverName;
+
 const DELIVERIES: FamilySpec<3> = FamilySpec {
     name: "receiver_deliveries_total",
     labels: ["receiver_namespace", "receiver_name", "outcome"],
@@ -25,7 +27,8 @@ impl Metrics {
         registrar.counter(DELIVERIES).map(Self)
     }
 
-    pub(crate) fn count(&self, namespace: &str, name: &str, outcome: &str) {
+    pub(crate) fn count(&self, receiver: Option<&ReceiverName>, outcome: &str) {
+        let (namespace, name) = receiver.map_or(("", ""), |it| (&it.namespace, &it.name));
         self.0.with([namespace, name, outcome]).inc();
     }
 }

@@ -11,7 +11,8 @@ use serving::{Limits, Server};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::handler::{Backend, Handler};
+use crate::backend::Backend;
+use crate::handler::Handler;
 
 const LIMITS: Limits = Limits {
     connections: 256,

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use http::HeaderMap;
 use sha2::Sha256;
@@ -16,6 +18,12 @@ pub enum Sender {
     GitLab,
     /// Gitea or Forgejo.
     Gitea,
+    /// Bitbucket Cloud.
+    BitbucketCloud,
+    /// Bitbucket Data Center.
+    BitbucketDataCenter,
+    /// Azure DevOps.
+    AzureDevOps,
     /// A relay that signs the body with an HMAC.
     GenericHmac,
 }
@@ -43,6 +51,12 @@ impl Token {
         path
     }
 
+    /// Compares the token with one that a sender presented. Comparing HMACs of both hides its length too.
+    fn equals(&self, presented: &[u8]) -> bool {
+        let expected = self.mac(&self.0).finalize().into_bytes();
+        self.mac(presented).verify_slice(&expected).is_ok()
+    }
+
     fn mac(&self, message: &[u8]) -> Hmac<Sha256> {
         Hmac::<Sha256>::new_from_slice(&self.0)
             .expect("because HMAC accepts a key of any length")
@@ -57,6 +71,8 @@ impl Sender {
             Self::GitHub => "X-Hub-Signature-256",
             Self::GitLab => "X-Gitlab-Token",
             Self::Gitea => "X-Gitea-Signature",
+            Self::BitbucketCloud | Self::BitbucketDataCenter => "X-Hub-Signature",
+            Self::AzureDevOps => "Authorization",
             Self::GenericHmac => "X-Signature",
         }
     }
@@ -68,26 +84,39 @@ impl Sender {
         };
         let value = value.as_bytes();
         let hex = match self {
-            Self::GitHub | Self::GenericHmac => value.strip_prefix(b"sha256="),
-            Self::Gitea => Some(value),
-            // GitLab sends the token itself. Comparing HMACs of both hides its length too.
-            Self::GitLab => {
-                let expected = token.mac(&token.0).finalize().into_bytes();
-                return token.mac(value).verify_slice(&expected).is_ok();
+            Self::GitHub | Self::BitbucketCloud | Self::BitbucketDataCenter | Self::GenericHmac => {
+                value.strip_prefix(b"sha256=")
             }
+            Self::Gitea => Some(value),
+            // These two sign nothing, and send the token itself.
+            Self::GitLab => return token.equals(value),
+            Self::AzureDevOps => return basic_password(value).is_some_and(|it| token.equals(&it)),
         };
         hex.and_then(decode_hex)
             .is_some_and(|signature| token.mac(body).verify_slice(&signature).is_ok())
     }
 }
 
+/// Returns the password of HTTP Basic authentication, whatever the user name.
+fn basic_password(header: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    let (scheme, encoded) = header.split_at_checked(b"Basic ".len())?;
+    let mut credentials = Zeroizing::new(STANDARD.decode(encoded).ok()?);
+    let colon = credentials.iter().position(|byte| *byte == b':')?;
+    credentials.drain(..=colon);
+    scheme
+        .eq_ignore_ascii_case(b"Basic ")
+        .then_some(credentials)
+}
+
 fn decode_hex(hex: &[u8]) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let byte = |pair: &[u8]| match pair {
-        [high, low] => u8::try_from(digit(*high)? * 16 + digit(*low)?).ok(),
-        _ => None,
-    };
+    let byte = |pair: &[u8]| hex_byte(*pair.first()?, *pair.get(1)?);
     hex.chunks(2).map(byte).collect()
+}
+
+/// Returns the value of two hexadecimal digits.
+pub(crate) fn hex_byte(high: u8, low: u8) -> Option<u8> {
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    u8::try_from(digit(high)? * 16 + digit(low)?).ok()
 }
 
 #[cfg(test)]
@@ -110,6 +139,9 @@ mod tests {
         let schemes = [
             (Sender::GitHub, prefixed.as_str()),
             (Sender::GenericHmac, prefixed.as_str()),
+            (Sender::BitbucketCloud, prefixed.as_str()),
+            (Sender::BitbucketDataCenter, prefixed.as_str()),
+            (Sender::AzureDevOps, "Basic YW5uOmh1bnRlcjI="),
             (Sender::Gitea, SIGNATURE),
             (Sender::GitLab, "hunter2"),
         ];
@@ -127,6 +159,21 @@ mod tests {
             }
             let token = Token::new(b"hunter2").unwrap();
             assert!(!sender.verifies(&token, &HeaderMap::new(), BODY.as_bytes()));
+        }
+    }
+
+    #[test]
+    fn only_the_password_of_basic_authentication_counts() {
+        for (scheme, credentials, expected) in [
+            ("basic", ":hunter2", true),
+            ("Basic", "hunter2", false),
+            ("Basic", "hunter2:", false),
+            ("Basic", "ann:x:hunter2", false),
+            ("Token", "ann:hunter2", false),
+        ] {
+            let header = format!("{scheme} {}", STANDARD.encode(credentials));
+            let verified = verifies(Sender::AzureDevOps, &header, BODY);
+            assert_eq!(verified, expected, "{scheme} {credentials}");
         }
     }
 

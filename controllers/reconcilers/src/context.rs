@@ -20,7 +20,7 @@ use crate::events::EventRecorder;
 use crate::failure::Failure;
 use crate::fingerprint_key::FingerprintKeys;
 use crate::git_branch::push_notice::PushNotices;
-use crate::git_receiver::WebhookPaths;
+use crate::git_receiver::{Rejections, WebhookPaths};
 use crate::kube_provider::KubeClients;
 use crate::place::NamespacedName;
 use crate::routes::Wakes;
@@ -39,6 +39,7 @@ pub(crate) struct Context {
     pub(crate) event_recorder: EventRecorder,
     pub(crate) wakes: Wakes,
     pub(crate) webhook_paths: WebhookPaths,
+    pub(crate) rejections: Rejections,
     pub(crate) push_notices: PushNotices,
     pub(crate) request_sources: crate::commit_request::SourceClusters,
     pub(crate) kube_clients: KubeClients,

@@ -35,6 +35,7 @@ mod remote_access;
 mod settings;
 mod signing;
 mod status;
+mod throttled;
 
 mod applier_claim;
 mod commit_request;

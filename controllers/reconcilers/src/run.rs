@@ -32,7 +32,7 @@ use crate::fingerprint_key::FingerprintKeys;
 use crate::first_pass::FirstPass;
 use crate::follow::{self, Change};
 use crate::git_branch::push_notice::PushNotices;
-use crate::git_receiver::{self, ReceiverBackend, WebhookPaths};
+use crate::git_receiver::{self, ReceiverBackend, Rejections, WebhookPaths};
 use crate::git_target::observers::{self, Observers};
 use crate::kind;
 use crate::metrics::DroppedEvents;
@@ -143,6 +143,7 @@ impl Reconcilers {
             event_recorder,
             wakes,
             webhook_paths: WebhookPaths::default(),
+            rejections: Rejections::default(),
             push_notices: PushNotices::default(),
             checkpoints: checkpoints::CheckpointStatus::default(),
             stores_ready: CancellationToken::new(),

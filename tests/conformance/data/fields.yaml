@@ -85,7 +85,7 @@ GitBranch:
 GitReceiver:
   - {path: "spec.secretRef", type: "Object", required: true, list: field table}
   - {path: "spec.secretRef.name", type: "string", required: true, list: references}
-  - {path: "spec.type", type: "string", required: true, enum: ["github", "gitlab", "gitea", "generic-hmac"], list: field table}
+  - {path: "spec.type", type: "string", required: true, enum: ["github", "gitlab", "gitea", "bitbucket-cloud", "bitbucket-data-center", "azure-devops", "generic-hmac"], list: field table}
   - {path: "status.conditions", type: "[]Object", list: status}
   - {path: "status.conditions[].lastTransitionTime", type: "string", required: true, list: status}
   - {path: "status.conditions[].message", type: "string", required: true, list: status}
@@ -94,6 +94,10 @@ GitReceiver:
   - {path: "status.conditions[].status", type: "string", required: true, enum: ["True", "False", "Unknown"], list: status}
   - {path: "status.conditions[].type", type: "string", required: true, list: status}
   - {path: "status.lastHandledReconcileAt", type: "string", list: status}
+  - {path: "status.lastRejectedDelivery", type: "Object", list: status}
+  - {path: "status.lastRejectedDelivery.message", type: "string", required: true, list: status}
+  - {path: "status.lastRejectedDelivery.reason", type: "string", required: true, enum: ["InvalidSignature", "StalePath", "TokenUnavailable", "MalformedPayload", "TooLarge", "Incomplete", "Overloaded"], list: status}
+  - {path: "status.lastRejectedDelivery.time", type: "string", required: true, list: status}
   - {path: "status.observedGeneration", type: "integer", list: status}
   - {path: "status.webhookPath", type: "string", list: status}
 

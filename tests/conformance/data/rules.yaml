@@ -1538,7 +1538,7 @@ cases:
     accepted: generic-hmac
     refused: bitbucket
     says:
-      - "PLACE: Unsupported value: \"bitbucket\": supported values: \"github\", \"gitlab\", \"gitea\", \"generic-hmac\""
+      - "PLACE: Unsupported value: \"bitbucket\": supported values: \"github\", \"gitlab\", \"gitea\", \"bitbucket-cloud\", \"bitbucket-data-center\", \"azure-devops\", \"generic-hmac\""
 
   # FluxClaim and ArgoCDClaim.
   - at:

@@ -1,6 +1,6 @@
 //! The listener for push notices.
 
-use receiver::{Handler, Limits, Metrics};
+use receiver::{Handler, Metrics};
 use reconcilers::ReceiverBackend;
 use serving::Forwarder;
 use tokio_util::sync::CancellationToken;
@@ -22,6 +22,6 @@ pub(super) async fn serve(
         leader: leadership.map(|leadership| leadership.receiver),
         loaded: Some(loaded),
     };
-    let handler = Handler::new(backend, Limits::default(), forwarder, metrics);
+    let handler = Handler::new(backend, forwarder, metrics);
     receiver::serve(bound.into_listener(), handler, shutdown).await;
 }

@@ -2,13 +2,14 @@
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use board::metrics::Registrar;
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use receiver::{
-    Backend, Endpoint, Handler, Limits, Metrics, Push, Rejection, Routed, Sender, Token,
+    Backend, Endpoint, Handler, Metrics, Push, ReceiverName, Rejection, Routed, Sender, Token,
 };
 use serving::{Forwarder, Leader};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -18,6 +19,8 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 const TOKEN: &str = "hunter2";
+const GITHUB_PUSH: &str =
+    r#"{"ref":"refs/heads/main","repository":{"html_url":"https://git.test/a/b"}}"#;
 const PUSH: &str = r#"{"ref":"refs/heads/main","project":{"web_url":"https://git.test/a/b"}}"#;
 
 #[derive(Default)]
@@ -25,29 +28,40 @@ struct Counts {
     requests: AtomicUsize,
     token_reads: AtomicUsize,
     pushes: AtomicUsize,
+    rejections: Mutex<Vec<Rejection>>,
 }
 
-/// One GitLab receiver at `/current`, which was at `/old` before.
-struct OneReceiver(Arc<Counts>);
+/// A GitLab receiver at `/current`, which was at `/old` before, and `/github` and `/gitea` in another namespace.
+struct Receivers(Arc<Counts>);
 
-impl Backend for OneReceiver {
-    fn knows(&self, path: &str) -> bool {
+impl Backend for Receivers {
+    fn receiver_of(&self, path: &str) -> Option<ReceiverName> {
         self.0.requests.fetch_add(1, Ordering::SeqCst);
-        path == "/current" || path == "/old"
+        let namespace = match path {
+            "/current" | "/old" => "platform",
+            "/github" | "/gitea" => "shop",
+            _ => return None,
+        };
+        Some(ReceiverName {
+            namespace: namespace.to_owned(),
+            name: "hook".to_owned(),
+        })
     }
 
     async fn endpoint(&self, path: &str) -> Result<Endpoint, Rejection> {
         self.0.token_reads.fetch_add(1, Ordering::SeqCst);
-        if path == "/old" {
-            let receiver = "platform/hook".to_owned();
-            return Err(Rejection::StalePath { receiver });
-        }
-        Ok(Endpoint {
-            namespace: "platform".to_owned(),
-            name: "hook".to_owned(),
-            sender: Sender::GitLab,
-            token: Token::new(TOKEN.as_bytes()).unwrap(),
-        })
+        let sender = match path {
+            "/old" => return Err(Rejection::StalePath),
+            "/github" => Sender::GitHub,
+            "/gitea" => Sender::Gitea,
+            _ => Sender::GitLab,
+        };
+        let token = Token::new(TOKEN.as_bytes()).unwrap();
+        Ok(Endpoint { sender, token })
+    }
+
+    async fn rejected(&self, _: &str, rejection: Rejection) {
+        self.0.rejections.lock().unwrap().push(rejection);
     }
 
     async fn notify(&self, _: &Push) -> Routed {
@@ -73,11 +87,8 @@ impl Server {
         let address = listener.local_addr().unwrap();
         let counts = Arc::new(Counts::default());
         let metrics = Metrics::register(&mut Registrar::new("test")).unwrap();
-        let limits = Limits {
-            timeout,
-            ..Limits::default()
-        };
-        let handler = Handler::new(OneReceiver(Arc::clone(&counts)), limits, forwarder, metrics);
+        let handler = Handler::new(Receivers(Arc::clone(&counts)), forwarder, metrics);
+        let handler = handler.with_timeout(timeout);
         let mut task = JoinSet::new();
         task.spawn(receiver::serve(listener, handler, CancellationToken::new()));
         Self {
@@ -100,6 +111,22 @@ impl Server {
         finish(self.begin(target, token, &length).await, body).await
     }
 
+    /// Sends a body with the signature of `signed`, as GitHub and Gitea write it.
+    async fn send_signed(&self, target: &str, signed: &str, body: &str) -> String {
+        let mac = Hmac::<sha2::Sha256>::new_from_slice(TOKEN.as_bytes()).unwrap();
+        let mac = mac.chain_update(signed).finalize().into_bytes();
+        let hex: String = mac.iter().map(|byte| format!("{byte:02x}")).collect();
+        let headers = format!(
+            "X-Hub-Signature-256: sha256={hex}\r\nX-Gitea-Signature: {hex}\r\nContent-Length: {}",
+            body.len()
+        );
+        finish(self.begin(target, "", &headers).await, body).await
+    }
+
+    fn rejections(&self) -> Vec<Rejection> {
+        self.counts.rejections.lock().unwrap().clone()
+    }
+
     fn pushes(&self) -> usize {
         self.counts.pushes.load(Ordering::SeqCst)
     }
@@ -116,6 +143,13 @@ async fn finish(mut stream: TcpStream, body: &str) -> String {
 
 fn status(response: &str) -> &str {
     &response[9..12]
+}
+
+fn following(leader: &watch::Sender<Leader>) -> Forwarder {
+    Forwarder {
+        leader: Some(leader.subscribe()),
+        loaded: None,
+    }
 }
 
 const NEVER: Duration = Duration::from_secs(600);
@@ -137,25 +171,83 @@ async fn every_unverified_request_gets_the_same_404_and_is_not_parsed() {
     assert_eq!((status(&malformed), server.pushes()), ("400", 0));
     let accepted = server.send("POST /current", TOKEN, PUSH).await;
     assert_eq!((status(&accepted), server.pushes()), ("202", 1));
+    let forged = Rejection::InvalidSignature(Sender::GitLab);
+    let on_known_paths = [Rejection::StalePath, forged, forged, Rejection::Malformed];
+    assert_eq!(server.rejections(), on_known_paths);
+}
+
+#[tokio::test]
+async fn github_signs_the_form_and_gitea_the_json_in_it() {
+    let server = Server::start(NEVER).await;
+    let form = form();
+    for (target, signed, expected) in [
+        ("POST /github", form.as_str(), "202"),
+        ("POST /github", GITHUB_PUSH, "404"),
+        ("POST /gitea", GITHUB_PUSH, "202"),
+        ("POST /gitea", &form, "404"),
+    ] {
+        let response = server.send_signed(target, signed, &form).await;
+        assert_eq!(status(&response), expected, "{target} {signed}");
+    }
+    assert_eq!(server.pushes(), 2);
+}
+
+fn form() -> String {
+    let encoded = GITHUB_PUSH.bytes().map(|byte| format!("%{byte:02X}"));
+    format!("payload={}", encoded.collect::<String>())
+}
+
+/// Returns a push of this length, which is mostly one commit message.
+fn padded(length: usize) -> String {
+    let start = format!(r#"{},"message":""#, &PUSH[..PUSH.len() - 1]);
+    format!(r#"{start}{}"}}"#, "m".repeat(length - start.len() - 2))
+}
+
+#[tokio::test]
+async fn large_bodies_wait_for_each_other_and_small_ones_do_not() {
+    let server = Server::start(NEVER).await;
+    let body = padded(2 << 20);
+    let (most, rest) = body.split_at(body.len() - 1);
+    let length = format!("Content-Length: {}", body.len());
+    let mut senders = JoinSet::new();
+    let finishing = CancellationToken::new();
+    for _ in 0..4 {
+        let mut stream = server.begin("POST /current", TOKEN, &length).await;
+        let (most, rest, finishing) = (most.to_owned(), rest.to_owned(), finishing.clone());
+        senders.spawn(async move {
+            stream.write_all(most.as_bytes()).await.unwrap();
+            finishing.cancelled().await;
+            finish(stream, &rest).await
+        });
+    }
+    let small = server.send("POST /current", TOKEN, PUSH).await;
+    assert_eq!((status(&small), server.pushes()), ("202", 1));
+    finishing.cancel();
+    senders.join_all().await;
+    assert_eq!(server.pushes(), 5);
 }
 
 #[tokio::test]
 async fn an_oversized_body_is_refused_before_its_signature_is_checked() {
     let server = Server::start(NEVER).await;
-    let padded = |length: usize| format!("{PUSH}{}", " ".repeat(length - PUSH.len()));
-    let body = padded((2 << 20) + 1);
+    let body = padded((25 << 20) + 1);
     let declared = server.send("POST /current", TOKEN, &body).await;
     let stream = server.begin("POST /current", TOKEN, "Transfer-Encoding: chunked");
     let chunks = format!("{:x}\r\n{body}\r\n0\r\n\r\n", body.len());
     let chunked = finish(stream.await, &chunks).await;
     assert_eq!((status(&declared), status(&chunked)), ("413", "413"));
     assert_eq!(server.counts.token_reads.load(Ordering::SeqCst), 0);
-    let largest = server.send("POST /current", TOKEN, &padded(2 << 20)).await;
-    assert_eq!(status(&largest), "202");
+    assert_eq!(server.rejections(), [Rejection::TooLarge; 2]);
+    let leader = watch::Sender::new(Leader::At(server.address));
+    let standby = Server::start_replica(NEVER, following(&leader)).await;
+    let largest = standby
+        .send("POST /current", TOKEN, &padded(25 << 20))
+        .await;
+    assert_eq!((status(&largest), server.pushes()), ("202", 1));
 }
 
 #[tokio::test]
-async fn the_ninth_concurrent_delivery_is_refused_and_unknown_paths_take_no_slot() {
+async fn the_ninth_concurrent_delivery_of_a_namespace_is_refused_and_unknown_paths_take_no_slot() {
     let server = Server::start(NEVER).await;
     let length = format!("Content-Length: {}", PUSH.len());
     let mut open = Vec::new();
@@ -167,16 +259,18 @@ async fn the_ninth_concurrent_delivery_is_refused_and_unknown_paths_take_no_slot
     }
     let ninth = server.send("POST /current", TOKEN, PUSH).await;
     assert_eq!((status(&ninth), server.pushes()), ("429", 0));
+    let neighbour = server.send_signed("POST /github", GITHUB_PUSH, GITHUB_PUSH);
+    assert_eq!(status(&neighbour.await), "202");
     for stream in open {
         finish(stream, PUSH).await;
     }
-    assert_eq!(server.pushes(), 8);
+    assert_eq!(server.pushes(), 9);
 }
 
 #[tokio::test]
 async fn a_slow_body_times_out_and_frees_its_slot() {
     let server = Server::start(Duration::from_millis(20)).await;
-    for _ in 0..=Limits::default().max_concurrent {
+    for _ in 0..=8 {
         let stream = server.begin("POST /current", TOKEN, "Content-Length: 100");
         assert_eq!(status(&finish(stream.await, "").await), "408");
     }
@@ -186,10 +280,6 @@ async fn a_slow_body_times_out_and_frees_its_slot() {
 async fn a_standby_forwards_a_delivery_once_and_the_leader_verifies_it() {
     let leader = Server::start(NEVER).await;
     let leaders = [Leader::At(leader.address), Leader::Unknown].map(watch::Sender::new);
-    let following = |leader: &watch::Sender<Leader>| Forwarder {
-        leader: Some(leader.subscribe()),
-        loaded: None,
-    };
     let standby = Server::start_replica(NEVER, following(&leaders[0])).await;
     assert_eq!(
         status(&standby.send("POST /current", TOKEN, PUSH).await),

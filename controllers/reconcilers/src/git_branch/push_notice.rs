@@ -2,17 +2,16 @@
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use crds::git_branch::GitBranchStatus;
 use model::{GitBranchKey, Millis, RepositoryId};
-use policy::status_floor::FLOOR;
 
 use super::decide::Decision;
 use crate::context::Context;
 use crate::convert::times;
 use crate::place::NamespacedName;
 use crate::routes::Wake;
+use crate::throttled::Throttled;
 
 /// The push notices of each GitBranch.
 #[derive(Debug, Default)]
@@ -22,9 +21,7 @@ pub(crate) struct PushNotices(Mutex<HashMap<GitBranchKey, Notices>>);
 struct Notices {
     repository: RepositoryId,
     /// When the latest notice arrived.
-    latest: Millis,
-    /// The notice that the status shows, and since when.
-    shown: Option<(Millis, Millis)>,
+    time: Throttled<Millis>,
 }
 
 impl PushNotices {
@@ -37,26 +34,6 @@ impl PushNotices {
     }
 }
 
-impl Notices {
-    /// Returns how long the latest notice must wait before the status may show it.
-    fn delay(&self, now: Millis) -> Duration {
-        let due = self.shown.map_or(0, |(_, since)| since + FLOOR);
-        Duration::from_millis(due.saturating_sub(now))
-    }
-
-    /// Returns the notice to show, and when a newer one is due.
-    fn show(&mut self, now: Millis) -> (Millis, Option<Duration>) {
-        match self.shown {
-            Some((shown, _)) if shown == self.latest => (shown, None),
-            Some((shown, _)) if !self.delay(now).is_zero() => (shown, Some(self.delay(now))),
-            _ => {
-                self.shown = Some((self.latest, now));
-                (self.latest, None)
-            }
-        }
-    }
-}
-
 /// Records a notice and schedules the status update.
 pub(crate) async fn record(context: &Context, branch: &GitBranchKey, repository: &RepositoryId) {
     let now = context.wall();
@@ -64,12 +41,12 @@ pub(crate) async fn record(context: &Context, branch: &GitBranchKey, repository:
         let mut all = context.push_notices.lock();
         let before = all.remove(branch);
         let before = before.filter(|before| before.repository == *repository);
-        let notices = Notices {
+        let mut notices = before.unwrap_or_else(|| Notices {
             repository: repository.clone(),
-            latest: now,
-            shown: before.and_then(|before| before.shown),
-        };
-        let delay = notices.delay(now);
+            time: Throttled::new(now),
+        });
+        notices.time.latest = now;
+        let delay = notices.time.delay(now);
         all.insert(branch.clone(), notices);
         delay
     };
@@ -95,27 +72,7 @@ pub(super) fn publish(
     else {
         return;
     };
-    let (shown, due) = notices.show(context.wall());
+    let (shown, due) = notices.time.show(context.wall());
     status.last_push_notice_at = Some(times::time(shown));
     decision.next = due.map_or(decision.next, |due| due.min(decision.next));
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_first_notice_is_shown_at_once_and_a_later_one_after_a_minute() {
-        let url = model::RepositoryUrl::new("https://git.test/a/b").unwrap();
-        let mut notices = Notices {
-            repository: url.id(),
-            latest: 1_000,
-            shown: None,
-        };
-        assert_eq!(notices.show(1_000), (1_000, None));
-        notices.latest = 5_000;
-        assert_eq!(notices.show(21_000), (1_000, Some(Duration::from_secs(40))));
-        assert_eq!(notices.show(61_000), (5_000, None));
-        assert_eq!(notices.show(500_000), (5_000, None));
-    }
 }

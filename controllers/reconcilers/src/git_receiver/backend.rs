@@ -6,7 +6,7 @@ use std::time::Duration;
 use crds::GitProvider;
 use crds::git_receiver::ReceiverType;
 use model::RepositoryUrl;
-use receiver::{Backend, Endpoint, Push, Rejection, Routed, Sender};
+use receiver::{Backend, Endpoint, Push, ReceiverName, Rejection, Routed, Sender};
 
 use super::{read_token, webhook_path};
 use crate::context::Context;
@@ -17,8 +17,12 @@ use crate::routes::Wake;
 pub struct ReceiverBackend(pub(crate) Arc<Context>);
 
 impl Backend for ReceiverBackend {
-    fn knows(&self, path: &str) -> bool {
-        self.0.webhook_paths.receiver_of(path).is_some()
+    fn receiver_of(&self, path: &str) -> Option<ReceiverName> {
+        let name = self.0.webhook_paths.receiver_of(path)?;
+        Some(ReceiverName {
+            namespace: name.namespace.to_string(),
+            name: name.name.to_string(),
+        })
     }
 
     /// Reads the Secret for each delivery, so that a rotated or deleted token stops working at once.
@@ -28,9 +32,9 @@ impl Backend for ReceiverBackend {
         let name = name.ok_or(Rejection::UnknownPath)?;
         let object = name.find(&context.stores.git_receivers);
         let object = object.ok_or(Rejection::UnknownPath)?;
-        let no_token = |cause: String| Rejection::NoToken {
-            receiver: name.to_string(),
-            cause,
+        let no_token = |cause: String| {
+            tracing::warn!(receiver = %name, cause, "cannot read a webhook token");
+            Rejection::TokenUnavailable
         };
         let token = read_token(context, &name, &object).await;
         let token = token.map_err(|error| no_token(error.to_string()))?;
@@ -43,20 +47,28 @@ impl Backend for ReceiverBackend {
         }
         let token = token.map_err(|error| no_token(error.to_string()))?;
         if is_stale {
-            let receiver = name.to_string();
-            return Err(Rejection::StalePath { receiver });
+            return Err(Rejection::StalePath);
         }
         Ok(Endpoint {
-            namespace: name.namespace.to_string(),
-            name: name.name.to_string(),
             sender: match object.spec.type_ {
                 ReceiverType::GitHub => Sender::GitHub,
                 ReceiverType::GitLab => Sender::GitLab,
                 ReceiverType::Gitea => Sender::Gitea,
+                ReceiverType::BitbucketCloud => Sender::BitbucketCloud,
+                ReceiverType::BitbucketDataCenter => Sender::BitbucketDataCenter,
+                ReceiverType::AzureDevOps => Sender::AzureDevOps,
                 ReceiverType::GenericHmac => Sender::GenericHmac,
             },
             token,
         })
+    }
+
+    async fn rejected(&self, path: &str, rejection: Rejection) {
+        let context = &self.0;
+        if let Some(name) = context.webhook_paths.receiver_of(path) {
+            let delay = context.rejections.record(&name, rejection, context.wall());
+            context.wakes.send(Wake::GitReceiver(name), delay).await;
+        }
     }
 
     async fn notify(&self, push: &Push) -> Routed {
@@ -64,7 +76,7 @@ impl Backend for ReceiverBackend {
         let directory = context.fleet.directory().now();
         let mut is_woken = false;
         for (key, writer) in &directory.branches {
-            if writer.branch == push.branch && push.repositories.contains(&writer.repository) {
+            if push.is_to_branch(&writer.repository, &writer.branch) {
                 // If the fleet has stopped, so does the process, and the next one reads every branch.
                 let _stopped = context.fleet.push_notice(key).await;
                 push_notice::record(context, key, &writer.repository).await;
@@ -73,7 +85,7 @@ impl Backend for ReceiverBackend {
         }
         let names_it = |provider: &GitProvider| {
             let url = RepositoryUrl::new(&provider.spec.url);
-            url.is_ok_and(|url| push.repositories.contains(&url.id()))
+            url.is_ok_and(|url| push.is_to_repository(&url.id()))
         };
         if is_woken {
             Routed::Woken

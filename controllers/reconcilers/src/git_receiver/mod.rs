@@ -2,13 +2,14 @@
 
 mod backend;
 mod paths;
+mod rejections;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crds::GitReceiver;
 use crds::conditions::Reason;
-use crds::git_receiver::GitReceiverStatus;
+use crds::git_receiver::{GitReceiverStatus, RejectedDelivery};
 use policy::{ConditionSet, Verdict};
 use receiver::Token;
 
@@ -22,6 +23,7 @@ use crate::routes::{Wake, owner_changed};
 use crate::status::{self, Outcome};
 pub use backend::ReceiverBackend;
 pub(crate) use paths::WebhookPaths;
+pub(crate) use rejections::Rejections;
 
 /// The key of the token in the Secret.
 const TOKEN_KEY: &str = "token";
@@ -50,6 +52,7 @@ impl Kind for GitReceivers {
         let context = &self.0;
         let Some(object) = name.find(&context.stores.git_receivers) else {
             context.webhook_paths.remove(name);
+            context.rejections.forget(name);
             return Ok(Next::Forget);
         };
         let token = read_token(context, name, &object).await?;
@@ -63,7 +66,8 @@ impl Kind for GitReceivers {
             Err(_) => MISSING_TOKEN_INTERVAL,
         };
         let before = object.status.clone().unwrap_or_default();
-        let after = decide(context, &object, &before, path);
+        let (rejected, due) = context.rejections.show(name, context.wall());
+        let after = decide(context, &object, &before, path, rejected);
         match status::write(&context.api(name), object.as_ref(), &before, &after).await? {
             Outcome::Written => {
                 context.event_recorder.ready_changed(
@@ -75,7 +79,7 @@ impl Kind for GitReceivers {
             Outcome::Unchanged => {}
             Outcome::Outdated => return Ok(Next::After(status::AFTER_OUTDATED)),
         }
-        Ok(Next::After(interval))
+        Ok(Next::After(due.map_or(interval, |due| due.min(interval))))
     }
 }
 
@@ -113,6 +117,7 @@ fn decide(
     object: &GitReceiver,
     before: &GitReceiverStatus,
     path: Result<String, TokenError>,
+    rejected: Option<RejectedDelivery>,
 ) -> GitReceiverStatus {
     let mut set = ConditionSet::new("deliveries to status.webhookPath are served");
     if let Err(error) = &path {
@@ -135,6 +140,7 @@ fn decide(
         conditions: conditions::finish(&set, &before.conditions, generation, context.wall()),
         observed_generation: generation,
         webhook_path: path.ok(),
+        last_rejected_delivery: rejected.or(before.last_rejected_delivery.clone()),
         last_handled_reconcile_at: fresh_request(object, handled.as_deref()).or(handled.clone()),
     }
 }

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use crate::place::NamespacedName;
 
 /// Each GitReceiver's current path and the one before it. The earlier path is kept only so that a webhook that was not
-/// updated after a token rotation can be named in the log.
+/// updated after a token rotation can be named in the log and the status.
 #[derive(Debug, Default)]
 pub(crate) struct WebhookPaths(Mutex<Index>);
 

@@ -3,6 +3,8 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use e2e::current::Scrape;
 use e2e::stage::{REPOSITORY, Setting, Stage, TEAM};
 use hmac::{Hmac, KeyInit as _, Mac as _};
@@ -68,6 +70,13 @@ fn last_notice(stage: &Stage) -> Value {
     branch.unwrap()["status"]["lastPushNoticeAt"].clone()
 }
 
+fn last_rejected(stage: &Stage) -> Value {
+    let receiver = stage
+        .admin
+        .json(&["get", "gitreceiver", "github", "-n", "default"]);
+    receiver.unwrap()["status"]["lastRejectedDelivery"].clone()
+}
+
 fn request(port: u16, target: &str, header: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
     let length = body.len();
@@ -85,6 +94,16 @@ fn deliver(port: u16, path: &str, sender: &str, token: &str, [url, branch]: [&st
     let body = match sender {
         "gitlab" => json!({"ref": reference, "project": {"git_http_url": url}}),
         "generic-hmac" => json!({"branch": branch, "repository": url}),
+        "bitbucket-cloud" => json!({
+            "repository": {"links": {"html": {"href": url}}},
+            "push": {"changes": [{"new": {"type": "branch", "name": branch}}]},
+        }),
+        "bitbucket-data-center" => json!({
+            "repository": {"links": {"clone": [{"href": url}]}}, "changes": [{"ref": {"id": reference}}],
+        }),
+        "azure-devops" => json!({
+            "resource": {"repository": {"remoteUrl": url}, "refUpdates": [{"name": reference}]},
+        }),
         _ => json!({"ref": reference, "repository": {"clone_url": url}}),
     };
     let body = body.to_string();
@@ -95,6 +114,11 @@ fn deliver(port: u16, path: &str, sender: &str, token: &str, [url, branch]: [&st
         "github" => format!("X-Hub-Signature-256: sha256={hex}"),
         "gitlab" => format!("X-Gitlab-Token: {token}"),
         "gitea" => format!("X-Gitea-Signature: {hex}"),
+        "bitbucket-cloud" | "bitbucket-data-center" => format!("X-Hub-Signature: sha256={hex}"),
+        "azure-devops" => format!(
+            "Authorization: Basic {}",
+            STANDARD.encode(format!("hook:{token}"))
+        ),
         _ => format!("X-Signature: sha256={hex}"),
     };
     request(port, &format!("POST {path}"), &header, &body)[9..12].to_owned()
@@ -131,7 +155,15 @@ fn only_a_verified_delivery_for_a_written_branch_makes_a_foreign_push_known() {
     apply_receiver(&stage, "github");
     ready(&stage, ["False", "SecretMalformed", "token"]);
     apply_token(&stage, &json!({"token": format!("{TOKEN}\n")}));
-    let senders = ["github", "gitlab", "gitea", "generic-hmac"];
+    let senders = [
+        "github",
+        "gitlab",
+        "gitea",
+        "bitbucket-cloud",
+        "bitbucket-data-center",
+        "azure-devops",
+        "generic-hmac",
+    ];
     for sender in senders {
         apply_receiver(&stage, sender);
     }
@@ -156,6 +188,12 @@ fn only_a_verified_delivery_for_a_written_branch_makes_a_foreign_push_known() {
         [2.0, 1.0, 1.0, 0.0]
     );
     assert_eq!(last_notice(&stage), Value::Null);
+    let rejected = wait::until("status.lastRejectedDelivery", wait::GENEROUS, || {
+        Some(last_rejected(&stage)).filter(Value::is_object)
+    })
+    .unwrap();
+    assert_eq!(rejected["reason"], "InvalidSignature");
+    ready(&stage, ["True", "Succeeded", ""]);
 
     let clone = stage.git.clone(REPOSITORY).unwrap();
     clone.write("NOTES.md", "by a person\n").unwrap();
@@ -170,7 +208,7 @@ fn only_a_verified_delivery_for_a_written_branch_makes_a_foreign_push_known() {
     for (sender, path) in senders.iter().zip(&paths) {
         assert_eq!(deliver(port, path, sender, TOKEN, [&url, "main"]), "202");
     }
-    assert_eq!(deliveries(&stage, "woken"), 5.0);
+    assert_eq!(deliveries(&stage, "woken"), 8.0);
     wait::until("an ls-remote", wait::GENEROUS, || {
         (stage.git.requests().len() > requests).then_some(())
     })
@@ -191,4 +229,5 @@ fn only_a_verified_delivery_for_a_written_branch_makes_a_foreign_push_known() {
     stage.start_operator_with(&off).unwrap();
     ready(&stage, ["False", "ListenerDisabled", ""]);
     assert_eq!(wait_path(&stage, "github", ""), rotated);
+    assert!(last_rejected(&stage).is_object(), "kept over a restart");
 }
