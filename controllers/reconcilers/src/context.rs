@@ -12,10 +12,13 @@ use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource, ResourceExt};
 use model::{BranchName, ClaimKey, Millis, RepositoryId, RepositoryUrl};
+use policy::Consumer;
+use policy::grants::admit_branch;
 
 use crate::applier_claim::claim_of;
 use crate::applier_claim::dispatchers::Dispatchers;
 use crate::claims::ClaimRegistry;
+use crate::convert::grants;
 use crate::events::EventRecorder;
 use crate::failure::Failure;
 use crate::fingerprint_key::FingerprintKeys;
@@ -136,18 +139,16 @@ impl Stores {
             .state_filter(|target| claim_of(target).as_ref() == Some(claim))
     }
 
-    /// Returns the repository and the branch that a GitBranch writes.
+    /// Returns the repository and the branch that a GitBranch writes; `None` unless its GitProvider grants them.
     pub(crate) fn remote_branch(
         &self,
         place: &NamespacedName,
     ) -> Option<(RepositoryId, BranchName)> {
         let branch = place.find(&self.git_branches)?;
-        let provider = git_provider_of(&branch)?.find(&self.git_providers)?;
-        let repository = RepositoryUrl::new(&provider.spec.url).ok()?.id();
-        Some((
-            repository,
-            BranchName::new(branch.spec.branch.as_str()).ok()?,
-        ))
+        let provider_place = git_provider_of(&branch)?;
+        let provider = provider_place.find(&self.git_providers)?;
+        let consumer = grants::consumer(place, self.namespace_of(place).as_deref());
+        granted_branch(&consumer, &branch, &provider_place, &provider)
     }
 
     /// Returns the WatchRules and ClusterWatchRules that feed a GitTarget, in a stable order.
@@ -169,6 +170,20 @@ impl Stores {
         rules.sort_by_cached_key(Rule::key);
         rules
     }
+}
+
+/// Returns the repository and the branch of a GitBranch, if the GitProvider grants them. Without a grant, the URL is
+/// another tenant's and must appear in no status.
+pub(crate) fn granted_branch(
+    consumer: &Consumer,
+    branch: &GitBranch,
+    provider_place: &NamespacedName,
+    provider: &GitProvider,
+) -> Option<(RepositoryId, BranchName)> {
+    let name = BranchName::new(branch.spec.branch.as_str()).ok()?;
+    let (holder, list) = grants::of_git_provider(provider_place, provider);
+    admit_branch(consumer, &name, &holder, &list).admitted()?;
+    Some((RepositoryUrl::new(&provider.spec.url).ok()?.id(), name))
 }
 
 /// Returns the namespaced names of the objects.

@@ -24,8 +24,8 @@ pub enum TargetProblem {
     PathConflict {
         /// The other target.
         with: TargetKey,
-        /// Its folder.
-        path: FolderPath,
+        /// Its folder; `None` if it belongs to another namespace.
+        path: Option<FolderPath>,
     },
     /// Invalid templates, windows or placement, with one message each.
     InvalidConfig(Vec<String>),
@@ -62,10 +62,16 @@ impl TargetProblem {
                 "the audit route of KubeProvider {provider} is held by namespace \"{holder}\"; give the \
                  provider a route of its own in spec.attribution.auditRoute"
             ),
-            Self::PathConflict { with, path } => format!(
-                "GitTarget {with} is older and writes \"{path}\" on the same GitBranch; choose a path that is \
-                 neither the same nor nested, or delete one of the two"
-            ),
+            Self::PathConflict { with, path } => {
+                let folder = match path {
+                    Some(path) => format!("\"{path}\""),
+                    None => "an overlapping folder".to_owned(),
+                };
+                format!(
+                    "GitTarget {with} is older and writes {folder} on the same GitBranch; choose a path that is \
+                     neither the same nor nested, or delete one of the two"
+                )
+            }
             Self::InvalidConfig(problems) => joined(problems),
         }
     }

@@ -387,7 +387,7 @@ fn every_problem_says_what_to_do_next() {
         (
             TargetProblem::PathConflict {
                 with: target,
-                path: FolderPath::root(),
+                path: Some(FolderPath::root()),
             },
             "TargetConflict",
             "choose a path",

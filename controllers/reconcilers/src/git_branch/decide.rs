@@ -63,6 +63,8 @@ pub(super) fn decide(
     };
     if let Some(repository) = &repository {
         status.repository = Some(repository.to_string());
+    } else if observed.provider.is_some() {
+        (status.repository, status.remote) = (None, None);
     }
     if let Some(remote) = &remote {
         status.remote.clone_from(&remote.remote);
@@ -139,8 +141,8 @@ fn evaluate(
                 message.as_str(),
             );
         }
-        Eligibility::Admitted(candidate) => {
-            claim(observed, candidate, &mut set);
+        Eligibility::Admitted(_) => {
+            claim(observed, &mut set);
             if observed.claim == ClaimState::Holds {
                 writer(observed, before, &mut set);
                 journal(observed, &mut set);
@@ -151,7 +153,7 @@ fn evaluate(
 }
 
 /// Evaluates the push session check and the claim.
-fn claim(observed: &Observed, candidate: &policy::Candidate, set: &mut ConditionSet) {
+fn claim(observed: &Observed, set: &mut ConditionSet) {
     let failed = observed
         .proof
         .as_ref()
@@ -185,8 +187,7 @@ fn claim(observed: &Observed, candidate: &policy::Candidate, set: &mut Condition
             behind: Some(holder),
         } => {
             let message = format!(
-                "GitBranch {holder} holds branch {} of {}; let GitTargets name that one, or delete it",
-                candidate.branch, candidate.repository
+                "GitBranch {holder} holds this branch; let GitTargets name that one, or delete it"
             );
             set.contribute(Verdict::Stalled, Reason::BranchConflict.as_str(), message);
         }

@@ -1,12 +1,13 @@
 //! Decides whether a GitBranch may claim its branch, and its request to the claim registry. Pure.
 
 use crds::conditions::Reason;
-use model::{BranchName, RepositoryId, RepositoryUrl};
+use model::{BranchName, RepositoryId};
 use policy::grants::admit_branch;
 use policy::{Candidate, ClaimState};
 
 use super::observe::Observed;
 use crate::claims::ClaimRequest;
+use crate::context::granted_branch;
 use crate::convert::{conditions, grants};
 use crate::place::{created_at, is_leaving, uid};
 
@@ -64,7 +65,7 @@ pub(super) fn eligibility(observed: &Observed) -> Eligibility {
     }
 }
 
-/// Returns the claim that the GitBranch would make, whether or not it may.
+/// Returns the claim that the GitBranch would make, whether or not its GitProvider is ready.
 pub(super) fn candidate(observed: &Observed) -> Option<Box<Candidate>> {
     Some(Box::new(Candidate {
         key: observed.key.clone(),
@@ -116,10 +117,12 @@ pub(super) fn question(
     }
 }
 
-/// Returns the repository that the GitProvider names.
+/// Returns the repository that the GitProvider names, if it grants the branch.
 pub(super) fn repository(observed: &Observed) -> Option<RepositoryId> {
-    let provider = observed.provider.as_ref()?;
-    RepositoryUrl::new(&provider.spec.url)
-        .ok()
-        .map(|url| url.id())
+    let (place, provider) = (
+        observed.provider_place.as_ref()?,
+        observed.provider.as_ref()?,
+    );
+    granted_branch(&observed.consumer, &observed.object, place, provider)
+        .map(|(repository, _)| repository)
 }

@@ -487,3 +487,22 @@ fn a_journal_that_fails_is_told_and_holds_nothing_up() {
     observed.view = None;
     assert_eq!(journal(&observed), None, "no writer, no journal");
 }
+
+#[test]
+fn a_branch_without_a_grant_does_not_show_the_repository() {
+    let shown = json!({"status": {"repository": "git.example.com/platform/config"}});
+    let leaving = json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}});
+    for more in [json!({}), shown, leaving] {
+        let observed = Observed {
+            object: Arc::new(git_branch(more)),
+            provider: Some(Arc::new(provider(&["other"], ready("True", "Succeeded")))),
+            claim: ClaimState::Absent,
+            proof: None,
+            view: None,
+            ..holds()
+        };
+        let status = json!(decision(&observed).status).to_string();
+        assert!(!status.contains("example.com"), "{status}");
+    }
+    assert!(decision(&holds()).status.repository.is_some());
+}

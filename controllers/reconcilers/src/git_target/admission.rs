@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use crds::{GitTarget, KubeProvider};
 use fleet::MirrorOrder;
-use model::{FolderPath, GitBranchKey, KubeProviderKey, Namespace, Scope, TargetKey};
+use model::{
+    BranchName, FolderPath, GitBranchKey, KubeProviderKey, Namespace, RepositoryId, Scope,
+    TargetKey,
+};
 use policy::grants::{admit_source, admit_writer};
 use policy::overlap::path_conflicts;
 use policy::{Admission, PathClaim, TargetProblem};
@@ -60,9 +63,10 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     config.coordination = coordination::config(observed);
     let claims: Vec<PathClaim> = observed.siblings.iter().filter_map(claim).collect();
     if let Some(winner) = path_conflicts(&claims).remove(&observed.key) {
+        let is_own = winner.target.namespace == observed.key.namespace;
         return Err(TargetProblem::PathConflict {
             with: winner.target,
-            path: winner.path,
+            path: is_own.then_some(winner.path),
         });
     }
     let rules = observed
@@ -114,6 +118,22 @@ pub(crate) fn admitted(
 
 pub(super) fn is_admitted(target: &Candidate) -> bool {
     admit(target).is_ok()
+}
+
+/// Returns the name of the branch, if the GitBranch admits the target.
+pub(super) fn branch_name(target: &Candidate) -> Option<String> {
+    let branch = target.branch.as_ref()?;
+    let (holder, writers) = grants::of_git_branch(target.branch_place.as_ref()?, branch);
+    admit_writer(&target.consumer, &holder, &writers).admitted()?;
+    Some(branch.spec.branch.clone())
+}
+
+/// Returns the repository and the branch that a target writes, if all three grants on the way there admit it.
+pub(super) fn remote_branch(
+    stores: &Stores,
+    target: &Candidate,
+) -> Option<(RepositoryId, BranchName)> {
+    stores.remote_branch(admit(target).ok()?.branch)
 }
 
 /// Checks both references and both grants of a target, the subject's or a sibling's.

@@ -205,11 +205,7 @@ fn status(observed: &Observed, set: &ConditionSet) -> GitTargetStatus {
         applied_by: Some(applied_by),
         sharing,
         observed_generation: generation,
-        branch: observed
-            .subject
-            .branch
-            .as_ref()
-            .map(|branch| branch.spec.branch.clone()),
+        branch: admission::branch_name(&observed.subject),
         commit: view
             .and_then(|view| view.last_commit.as_ref())
             .map(ToString::to_string)

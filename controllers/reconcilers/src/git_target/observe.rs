@@ -34,7 +34,7 @@ pub(super) struct Observed {
     pub(super) rules: Vec<Rule>,
     /// The applier claim that the target names, if it exists.
     pub(super) claim: Option<Claim>,
-    /// The repository and branch that the target writes.
+    /// The repository and branch that the target writes; `None` unless it is granted.
     pub(super) remote_branch: Option<(RepositoryId, BranchName)>,
     /// The target's observer, if it has one, and what that has found.
     pub(super) lookup: Option<source::ApplierLookup>,
@@ -109,10 +109,7 @@ pub(super) fn observe(
         providers: stores.kube_providers.state(),
         rules: stores.rules_of(place),
         claim: claim_of(&subject.object).and_then(|key| Claim::find(stores, &key)),
-        remote_branch: subject
-            .branch_place
-            .as_ref()
-            .and_then(|branch| stores.remote_branch(branch)),
+        remote_branch: admission::remote_branch(stores, &subject),
         encryption,
         sensitivity: context.settings.sensitivity.clone(),
         branch_view: branch.map(|entry| entry.view.now()),

@@ -807,3 +807,18 @@ fn a_claim_coordinates_the_folder_and_affects_ready_but_not_mirroring() {
         "False ApplierClaimNotFound"
     );
 }
+
+#[test]
+fn a_refused_target_shows_neither_the_branch_nor_the_folder_of_another_namespace() {
+    let status = |observed: &Observed| json!(decision(observed).status);
+    let ungranted = with_subject(new(), |subject| subject.branch = Some(branch(json!([]))));
+    assert_eq!(status(&ungranted)["branch"], Value::Null);
+
+    let old = json!({"metadata": {"creationTimestamp": "2025-01-01T00:00:00Z"}});
+    let mut overlapping = new();
+    let theirs = target("team-b/old", "apps/takeover", old);
+    overlapping.siblings.push(candidate(theirs));
+    assert_eq!(shown(&overlapping, "Validated"), "False TargetConflict");
+    let status = status(&overlapping).to_string();
+    assert!(!status.contains("takeover"), "{status}");
+}
