@@ -65,6 +65,10 @@ impl TargetReadiness {
             "KubeProviderNotReady",
             "KubeProvider",
         );
+        if self.encryption == EncryptionGate::NotChecked {
+            let message = "the encryption keys are not read yet";
+            set.contribute(Verdict::Unknown, "NotChecked", message);
+        }
         self.source(&mut set);
         self.path(&mut set);
         self.layout(&mut set);
@@ -111,11 +115,12 @@ impl TargetReadiness {
             EncryptionGate::Problem { kind, message } => {
                 (Verdict::Stalled, kind.reason(), message.as_str())
             }
-            EncryptionGate::NotChecked => (
-                Verdict::Unknown,
-                "Blocked",
-                "not checked while the configuration is not valid",
-            ),
+            // `Ready` reports the cause instead: a missing grant, or the GitBranch.
+            EncryptionGate::NotChecked => {
+                let message = "not checked until the target and its GitBranch are admitted";
+                let status = ConditionStatus::Unknown;
+                return set.note("EncryptionConfigured", status, "Blocked", message);
+            }
         };
         set.gate("EncryptionConfigured", verdict, reason, message);
     }

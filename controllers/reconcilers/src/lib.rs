@@ -39,6 +39,7 @@ mod throttled;
 
 mod applier_claim;
 mod commit_request;
+mod generated_keys;
 mod git_branch;
 mod git_provider;
 mod git_receiver;

@@ -30,7 +30,7 @@ pub enum EncryptionGate {
         /// What to do about it.
         message: String,
     },
-    /// Not checked, because the target's configuration is invalid.
+    /// Not checked, because the target or its GitBranch is not admitted.
     NotChecked,
 }
 

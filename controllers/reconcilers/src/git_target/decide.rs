@@ -48,7 +48,10 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         Err(problem) => (None, Some(problem)),
     };
     let encryption = encryption_gate(observed);
-    let usable = !matches!(encryption, policy::EncryptionGate::Problem { .. });
+    let usable = matches!(
+        encryption,
+        policy::EncryptionGate::NotRequired | policy::EncryptionGate::Ready { .. }
+    );
     let order = admitted
         .as_ref()
         .filter(|_| usable && !is_leaving(observed.subject.object.as_ref()));

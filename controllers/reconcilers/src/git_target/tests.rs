@@ -822,3 +822,13 @@ fn a_refused_target_shows_neither_the_branch_nor_the_folder_of_another_namespace
     let status = status(&overlapping).to_string();
     assert!(!status.contains("takeover"), "{status}");
 }
+
+#[test]
+fn a_target_whose_keys_were_not_read_is_not_mirrored_without_them() {
+    let observed = Observed {
+        encryption: Prepared::not_checked(),
+        ..running()
+    };
+    assert_eq!(decision(&observed).mirror, Mirror::Stop);
+    assert_eq!(shown(&observed, "Ready"), "False NotChecked");
+}

@@ -27,6 +27,11 @@ pub(super) fn version(secret: &Secret) -> String {
     )
 }
 
+/// Returns whether an entry is part of a signing key.
+pub(super) fn belongs_to_key(entry: &str) -> bool {
+    [KEY, PUBLIC, PASSPHRASE].contains(&entry)
+}
+
 /// Returns whether the Secret has no key; an empty entry is none.
 pub(super) fn lacks_key(secret: &Secret) -> bool {
     entry(secret, KEY).is_none_or(|bytes| bytes.trim_ascii().is_empty())

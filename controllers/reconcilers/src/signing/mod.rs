@@ -19,6 +19,7 @@ use repository::SigningKeyError;
 
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::generated_keys::check_writable;
 use crate::place::{NamespacedName, is_leaving};
 
 /// How long a branch writer waits for its Secret before it goes on with the key that it knows.
@@ -194,6 +195,9 @@ async fn make(
         secret: place.clone(),
         problem,
     };
+    if let Err(problem) = check_writable(&secret, key_secret::belongs_to_key) {
+        return Ok(Err(cannot(problem)));
+    }
     let made = tokio::task::spawn_blocking(move || key_secret::with_new_key(secret)).await;
     let (secret, public_key) = match made {
         Ok(Ok(made)) => made,

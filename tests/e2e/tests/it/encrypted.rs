@@ -262,10 +262,52 @@ fn a_key_secret_that_cannot_be_used_says_why_and_recovers_by_itself() {
     );
     let delete = ["delete", "secret", "sops-age-key", "-n", TEAM];
     stage.admin.run(&delete).unwrap();
-    encrypt_with(
-        &stage,
-        json!({"extractFromSecret": true, "generateWhenMissing": true}),
-    );
+    let unrelated = ["--from-literal=password=x"];
+    stage.admin.run(&[&entry[..], &unrelated].concat()).unwrap();
+    let generated = json!({"extractFromSecret": true, "generateWhenMissing": true});
+    encrypt_with(&stage, generated);
+    let wanted = ["False", "InvalidConfig", "allow-key-generation"];
+    let target = stage.conditions(TEAM, "gittarget/demo");
+    target.wait_for("EncryptionConfigured", wanted).unwrap();
+    stage.admin.run(&delete).unwrap();
     reason("Succeeded");
     stage.wait_ready("demo").unwrap();
+    check_ungranted_target(&stage);
+}
+
+/// A target whose own GitBranch admits it, while the GitProvider does not admit that GitBranch.
+fn check_ungranted_target(stage: &Stage) {
+    let object = |kind: &str, spec: Value| {
+        let object = json!({
+            "apiVersion": "configbutler.ai/v1alpha3", "kind": kind,
+            "metadata": {"name": "stranger", "namespace": "default"}, "spec": spec,
+        });
+        let create = ["create", "--validate=false", "-f", "-"];
+        stage.admin.run_with_input(&create, &object.to_string())
+    };
+    let provider = json!({"name": "platform", "namespace": TEAM});
+    object(
+        "GitBranch",
+        json!({"gitProviderRef": provider, "branch": "b"}),
+    )
+    .unwrap();
+    let recipients = json!({"extractFromSecret": true, "generateWhenMissing": true});
+    let target = json!({
+        "gitBranchRef": {"name": "stranger"}, "path": "apps",
+        "kubeProviderRef": {"name": "local", "namespace": e2e::stage::OPERATOR_NAMESPACE},
+        "encryption": {"secretRef": {"name": "stranger"}, "age": {"enabled": true, "recipients": recipients}},
+    });
+    object("GitTarget", target).unwrap();
+    let target = stage.conditions("default", "gittarget/stranger");
+    let wanted = ["False", "GitBranchNotReady", "is not admitted"];
+    target.wait_for("Ready", wanted).unwrap();
+    let kinds = "gitbranches,gittargets,secrets,events";
+    let all = stage
+        .admin
+        .run(&["get", kinds, "-n", "default", "-o", "yaml"]);
+    let (all, host) = (all.unwrap(), stage.git.address().ip().to_string());
+    assert!(
+        !all.contains("kind: Secret") && !all.contains(&host),
+        "{all}"
+    );
 }

@@ -9,10 +9,11 @@ use kube::{Api, ResourceExt};
 use sops::NewIdentity;
 
 use super::EncryptionError;
-use super::keys::{BACKUP_WARNING, REMOVE_AFTER_BACKUP};
+use super::keys::{BACKUP_WARNING, REMOVE_AFTER_BACKUP, SUFFIX};
 use crate::context::Context;
 use crate::convert::times;
 use crate::failure::Failure;
+use crate::generated_keys::check_writable;
 use crate::place::NamespacedName;
 
 /// Annotation with the generated public key, for users. Never read: whoever can write it could otherwise choose the
@@ -28,6 +29,16 @@ pub(super) async fn make(
     place: &NamespacedName,
     secret: Option<Secret>,
 ) -> Result<Result<Secret, EncryptionError>, Failure> {
+    let cannot = |problem: &str| {
+        EncryptionError::invalid(format!(
+            "cannot generate an age key in Secret {place}: {problem}; allow it, or create the Secret yourself"
+        ))
+    };
+    if let Some(secret) = &secret
+        && let Err(problem) = check_writable(secret, |name| name.ends_with(SUFFIX))
+    {
+        return Ok(Err(cannot(&problem)));
+    }
     let identity = NewIdentity::generate();
     let entry = format!("{}.agekey", times::compact_date(context.wall()));
     let api: Api<Secret> = context.api(place);
@@ -49,10 +60,7 @@ pub(super) async fn make(
             Ok(Ok(secret))
         }
         Err(kube::Error::Api(status)) if status.is_forbidden() || status.code == INVALID => {
-            Ok(Err(EncryptionError::invalid(format!(
-                "cannot generate an age key in Secret {place}: {}; allow it, or create the Secret yourself",
-                status.message
-            ))))
+            Ok(Err(cannot(&status.message)))
         }
         Err(error) => Err(Failure::api("a request to store a new age key")(error)),
     }

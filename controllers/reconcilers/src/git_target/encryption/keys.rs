@@ -12,7 +12,7 @@ use super::asked::Asked;
 use crate::place::NamespacedName;
 
 /// Suffix of the entries with private keys.
-const SUFFIX: &str = ".agekey";
+pub(super) const SUFFIX: &str = ".agekey";
 /// Annotation on a Secret with a generated key, which the user removes after making a backup.
 pub(super) const BACKUP_WARNING: &str = "configbutler.ai/backup-warning";
 /// The value of that annotation.

@@ -16,6 +16,8 @@ use policy::{EncryptionGate, EncryptionProblem};
 
 use self::asked::Asked;
 use self::keys::{Found, Keys};
+use super::admission;
+use super::observe::candidate;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::fingerprint_key::KeyError;
@@ -49,6 +51,14 @@ impl Prepared {
         }
     }
 
+    /// Encryption is enabled, and the target is not admitted.
+    pub(super) fn not_checked() -> Self {
+        Self {
+            gate: EncryptionGate::NotChecked,
+            ..Self::off()
+        }
+    }
+
     /// The keys could not be read now; those that are in use stay in use.
     pub(super) fn as_before(before: Option<&TargetEncryption>) -> Self {
         let Some(order) = before else {
@@ -76,21 +86,25 @@ impl Prepared {
     }
 }
 
-/// Reads the keys, generating a missing one if allowed.
+/// Reads the keys, generating a missing one if allowed. No Secret is read or written for a target that is not admitted.
 pub(super) async fn prepare(
     context: &Context,
     place: &NamespacedName,
-    target: &GitTarget,
+    target: &Arc<GitTarget>,
 ) -> Result<Prepared, Failure> {
     let asked = match asked::read(place, target) {
         // A Secret that is being deleted together with its target is not recreated.
         Ok(Some(asked)) => Asked {
-            make: asked.make && !is_leaving(target),
+            make: asked.make && !is_leaving(target.as_ref()),
             ..asked
         },
         Ok(None) => return Ok(Prepared::off()),
         Err(fault) => return Ok(Prepared::faulty(fault)),
     };
+    let subject = candidate(&context.stores, place, Arc::clone(target));
+    if admission::remote_branch(&context.stores, &subject).is_none() {
+        return Ok(Prepared::not_checked());
+    }
     let keys = match find_keys(context, &asked).await? {
         Ok(keys) => keys,
         Err(fault) => return Ok(Prepared::faulty(fault)),
