@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::fsck::{is_dot_git, must_be_a_file};
+
 /// A path that a repository must not hold, or that would leave the folder.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("path {value:?} is not valid: {rule}")]
@@ -16,7 +18,7 @@ pub struct InvalidPath {
 }
 
 /// A file's path, relative to the root of the repository: never absolute, never with `.`, `..`, an empty part, a
-/// backslash, a control character or any spelling of `.git`. Clones share the string.
+/// backslash, a control character or a name that `git fsck` rejects. Clones share the string.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct RepoPath(Arc<str>);
@@ -84,7 +86,14 @@ impl FolderPath {
         if value == "." {
             return Ok(Self::root());
         }
-        RepoPath::new(value).map(|path| Self(Some(path)))
+        let path = RepoPath::new(value)?;
+        if must_be_a_file(path.file_name()) {
+            return Err(InvalidPath {
+                value: value.to_owned(),
+                rule: NOT_A_DIRECTORY,
+            });
+        }
+        Ok(Self(Some(path)))
     }
 
     /// Returns the path as a user writes it, `.` for the root.
@@ -131,11 +140,8 @@ impl FolderPath {
     }
 }
 
-/// Characters that HFS+ ignores in a file name, so `.g\u{200c}it` would become `.git` on a Mac.
-const IGNORED_BY_HFS: [char; 16] = [
-    '\u{200c}', '\u{200d}', '\u{200e}', '\u{200f}', '\u{202a}', '\u{202b}', '\u{202c}', '\u{202d}',
-    '\u{202e}', '\u{206a}', '\u{206b}', '\u{206c}', '\u{206d}', '\u{206e}', '\u{206f}', '\u{feff}',
-];
+const NOT_A_DIRECTORY: &str =
+    "git fsck rejects a directory whose name is a spelling of '.gitmodules' or '.gitattributes'";
 
 fn check(value: &str) -> Result<(), &'static str> {
     if value.is_empty() || value.len() > 4096 {
@@ -154,22 +160,15 @@ fn check(value: &str) -> Result<(), &'static str> {
         if part.is_empty() || part == "." || part == ".." {
             return Err("it must have no empty, '.' or '..' part");
         }
-        if spells_git(part) {
+        if is_dot_git(part) {
             return Err("no part may be a spelling of '.git'");
         }
     }
+    let mut directories = value.rsplit('/').skip(1);
+    if directories.any(must_be_a_file) {
+        return Err(NOT_A_DIRECTORY);
+    }
     Ok(())
-}
-
-/// Returns whether any file system treats the name as `.git`.
-fn spells_git(name: &str) -> bool {
-    [".git", "git~1"].into_iter().any(|spelling| {
-        let seen = name
-            .chars()
-            .filter(|c| c.is_ascii() || !IGNORED_BY_HFS.contains(c));
-        let mut seen = seen.map(|c| c.to_ascii_lowercase());
-        spelling.chars().all(|c| seen.next() == Some(c)) && seen.all(|c| c == '.' || c == ' ')
-    })
 }
 
 impl TryFrom<String> for RepoPath {

@@ -156,7 +156,9 @@ fn checked(
             long.len()
         )));
     }
+    // Also as a folder, because a file that Git takes for `.gitmodules` would be checked as one.
     folder
         .join(&below)
+        .and_then(|path| FolderPath::new(path.as_str()).map(|_| path))
         .map_err(|error| invalid(error.rule.to_owned()))
 }

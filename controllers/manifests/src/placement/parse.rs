@@ -1,8 +1,8 @@
 //! The template parser. It reports all errors at once, each with a remedy.
 
-use model::RepoPath;
 use model::sanitize::is_bookkeeping_label;
 use model::selector::is_label_key;
+use model::{FolderPath, RepoPath};
 
 use super::segment::is_reserved;
 use super::template::Piece;
@@ -220,7 +220,8 @@ impl Reader {
 /// Finds what is wrong with the text of a segment that represents itself.
 fn literal_error(pieces: &[Piece]) -> Option<TemplateError> {
     let illegal = |part: &str| {
-        let rule = RepoPath::new(part).err()?.rule;
+        let valid = RepoPath::new(part).and_then(|_| FolderPath::new(part));
+        let rule = valid.err()?.rule;
         let part = part.to_owned();
         Some(match part.as_str() {
             "." | ".." => TemplateError::Step { part },

@@ -7,6 +7,7 @@
 )]
 
 mod faults;
+mod fsck;
 mod host_variants;
 mod proxy;
 mod push;

@@ -143,6 +143,7 @@ fn the_path_is_checked_again_when_it_is_rendered() {
         &[("rbac.authorization.k8s.io/v1/clusterroles", "{name}/x.yaml")],
         None,
     );
+    assert!(place(&git, &cluster_role(".gitmodules")).is_err());
     let refused = place(&git, &cluster_role(".git")).unwrap_err();
     let refusal = refused.refusal(&cluster_role(".git").id);
     assert_eq!(refusal.code, RefusalCode::InvalidPath);

@@ -218,6 +218,7 @@ fn a_template_is_the_relative_path_of_a_yaml_file() {
         ("a\\{name}.yaml", "backslashes"),
         ("a\n{name}.yaml", "control characters"),
         (".git/{name}.yaml", ".git"),
+        (".gitmodules/{name}.yaml", ".gitmodules"),
         ("{name}", "does not end in .yaml"),
         ("{name}.json", "does not end in .yaml"),
         ("{name}.yaml/", "does not end in .yaml"),
