@@ -152,11 +152,12 @@ const JOURNAL_RECOVERED: FamilySpec<3> = FamilySpec {
 const WRITES_DROPPED: FamilySpec<3> = FamilySpec {
     name: "git_writes_dropped_total",
     labels: ["gitbranch_namespace", "gitbranch_name", "reason"],
-    meaning: "Accepted changes dropped before planning: target_gone (the target had left the branch), suspended, \
+    meaning: "Accepted changes that were dropped: target_gone (the target had left the branch), suspended, \
               folder_changed or target_missing (an earlier process accepted them, and their target has another folder \
               or did not come back within an hour), branch_given_up (their GitBranch was deleted, or gave its branch \
-              up, with changes in its journal). A resync restores their state without their authors.",
-    act: "The last three increase without a deletion or a change of folder: the log names the branch and how many.",
+              up, with changes in its journal), push_refused (the host refused them, and their target was deleted or \
+              lost its grant). A resync restores their state without their authors.",
+    act: "The last four increase without a deletion or a change of folder: the log names the branch and how many.",
 };
 const JOURNAL_FAILING: FamilySpec<4> = FamilySpec {
     name: "journal_failing",

@@ -136,6 +136,8 @@ pub(crate) enum Command {
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
     Withdraw(TargetKey),
+    Evict(TargetKey),
+    EvictRecovered(GitBranchKey, BTreeSet<TargetKey>),
     Resync(TargetKey, Option<Collection>),
     DropStrayStores(BTreeSet<Uid>),
     Barrier(oneshot::Sender<()>),
@@ -350,6 +352,28 @@ impl FleetHandle {
     /// Fails when the fleet has stopped.
     pub async fn withdraw(&self, target: &TargetKey) -> Result<(), FleetGone> {
         self.send(Command::Withdraw(target.clone())).await
+    }
+
+    /// Withdraws a target that was deleted or lost its grant. Its planned writes are published unless the host refuses
+    /// them.
+    ///
+    /// # Errors
+    /// Fails when the fleet has stopped.
+    pub async fn evict(&self, target: &TargetKey) -> Result<(), FleetGone> {
+        self.send(Command::Evict(target.clone())).await
+    }
+
+    /// Drops what the previous process left in a branch's journal, except the writes of these targets.
+    ///
+    /// # Errors
+    /// Fails when the fleet has stopped.
+    pub async fn evict_recovered(
+        &self,
+        branch: &GitBranchKey,
+        except: BTreeSet<TargetKey>,
+    ) -> Result<(), FleetGone> {
+        self.send(Command::EvictRecovered(branch.clone(), except))
+            .await
     }
 
     /// Asks for a fresh snapshot of one collection of a target, or of all of them.

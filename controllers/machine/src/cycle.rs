@@ -36,6 +36,9 @@ pub struct CycleRequest {
     pub pending: Vec<Arc<PendingWrite>>,
     /// Writes to decide, oldest first.
     pub drafts: Vec<Arc<Draft>>,
+    /// The pending writes and drafts of evicted targets, which are dropped if the host refuses them.
+    #[serde(default)]
+    pub evicted: BTreeSet<WriteId>,
     /// The saves that pending writes and drafts carry.
     #[serde(default)]
     pub saves: Vec<crate::save::SaveWrite>,
@@ -68,6 +71,9 @@ pub struct CycleOutcome {
     pub drafts: Vec<DraftOutcome>,
     /// The writes that reached the remote.
     pub published: Option<Published>,
+    /// The writes of evicted targets that the host refused, and those that followed them.
+    #[serde(default)]
+    pub dropped: Vec<WriteId>,
     /// Why commits were fetched, once for each fetch.
     pub fetches: Vec<FetchReason>,
     /// Those of the doubtful commits that are on the branch.

@@ -17,7 +17,7 @@ pub enum Effect {
     Announce(Box<Occurrence>),
     /// Mark accepted writes as settled. Each is settled once.
     Settle(Vec<Settled>),
-    /// Accepted changes were dropped before planning. Each is counted once.
+    /// Accepted changes were dropped. Each is counted once.
     Dropped(Dropped),
     /// The machine has ended; this many writes could not be published.
     Stopped {
@@ -26,7 +26,7 @@ pub enum Effect {
     },
 }
 
-/// Accepted changes that were dropped before planning. A snapshot restores their state but not their authors.
+/// Accepted changes that were dropped. A snapshot restores their state but not their authors.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dropped {
     /// The target that they were for.
@@ -48,6 +48,8 @@ pub enum DropReason {
     Suspended,
     /// Their `GitBranch` was deleted or released its branch.
     BranchGivenUp,
+    /// The host refused their push, and their target was deleted or lost its grant.
+    PushRefused,
 }
 
 impl DropReason {
@@ -59,13 +61,16 @@ impl DropReason {
             Self::TargetGone => "target_gone",
             Self::Suspended => "suspended",
             Self::BranchGivenUp => "branch_given_up",
+            Self::PushRefused => "push_refused",
         }
     }
 
     /// Returns whether authors were lost unintentionally. The other reasons follow directly from a user's action.
     pub fn is_loss(self) -> bool {
         match self {
-            Self::FolderChanged | Self::TargetMissing | Self::BranchGivenUp => true,
+            Self::FolderChanged | Self::TargetMissing | Self::BranchGivenUp | Self::PushRefused => {
+                true
+            }
             Self::TargetGone | Self::Suspended => false,
         }
     }
@@ -116,6 +121,11 @@ pub enum Occurrence {
         target: TargetKey,
         /// Why, and what to do.
         refusal: Refusal,
+    },
+    /// Accepted changes were lost.
+    Dropped {
+        branch: GitBranchKey,
+        dropped: Dropped,
     },
     /// Some or all of the previous writer's journal cannot be read.
     JournalLost {

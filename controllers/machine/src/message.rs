@@ -53,6 +53,10 @@ pub enum BranchMessage {
     ConfigureTarget(Box<TargetConfig>),
     /// A target has left the branch. Its planned writes are still published.
     WithdrawTarget(TargetKey),
+    /// A withdrawn target was deleted or lost its grant: its writes are dropped if the host refuses them.
+    EvictTarget(TargetKey),
+    /// The host refused the previous writer's last push: drop the recovered writes of all targets but these.
+    EvictRecovered { except: BTreeSet<TargetKey> },
     /// The collection no longer feeds the target, so its state is discarded.
     ForgetCollection {
         target: TargetKey,

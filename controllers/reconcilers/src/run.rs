@@ -120,6 +120,7 @@ impl Reconcilers {
             client: client.clone(),
             instance: settings.instance.clone(),
             git_targets: stores.git_targets.clone(),
+            git_branches: stores.git_branches.clone(),
             queue,
             occurrences,
             dropped,

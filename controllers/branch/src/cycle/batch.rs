@@ -20,6 +20,13 @@ impl Cycle<'_> {
         self.cut_batch();
     }
 
+    /// Defers the newer half of the objects, and so at least one of several writes.
+    pub(super) fn halve_batch(&mut self) {
+        let objects = self.pending.iter().map(|write| write.objects.len().max(1));
+        self.batch_limit = Some(objects.sum::<usize>() / 2);
+        self.cut_batch();
+    }
+
     /// Takes up the next deferred writes, twice as many as before. Returns `false` if there are none.
     pub(super) fn next_batch(&mut self) -> bool {
         if self.deferred.is_empty() {

@@ -30,7 +30,7 @@ pub(super) struct Cycle<'a> {
     pub pending: Vec<Arc<PendingWrite>>,
     /// Decided writes that follow `pending` in a later push of this cycle.
     pub deferred: Vec<Arc<PendingWrite>>,
-    /// How many objects one push may carry; `None` until a race is lost.
+    /// How many objects one push may carry; `None` until a race is lost or a push is refused.
     pub batch_limit: Option<usize>,
     /// The targets whose folders are scanned when the cycle ends.
     pub unscanned: BTreeSet<TargetKey>,
@@ -44,9 +44,10 @@ pub(super) struct Cycle<'a> {
     pub signing: Option<Option<Arc<SigningKey>>>,
 }
 
-/// Result of a push that did not fail.
+/// The server's answer to a push.
 pub(super) enum Pushed {
     Landed,
+    Refused(CycleError),
     /// The branch has moved. Contains the push session's advertisement, unless that lacked the branch: then the fetch
     /// advertisement must be checked too.
     Moved(Option<Box<Advertisement>>),
@@ -119,6 +120,10 @@ impl Cycle<'_> {
             if self.pending.is_empty() && self.next_batch() {
                 continue;
             }
+            let has_pushed = self.outcome.published.is_some() || !self.outcome.dropped.is_empty();
+            if self.pending.is_empty() && has_pushed {
+                return Ok(());
+            }
             if self.pending.is_empty() {
                 // No push will confirm the base, so read the refs and plan again on the remote's current state.
                 if self.refs_read || self.request.drafts.is_empty() || !self.ls_remote()? {
@@ -140,6 +145,11 @@ impl Cycle<'_> {
                     // They were sent on an older tip, so they cannot land any more.
                     self.request.unanswered.clear();
                     self.request.doubtful.clear();
+                }
+                Pushed::Refused(error) => {
+                    if !self.isolate_refusal() {
+                        return Err(error);
+                    }
                 }
                 Pushed::Moved(reported) => {
                     losses += 1;

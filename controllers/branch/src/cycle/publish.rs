@@ -165,7 +165,7 @@ impl Cycle<'_> {
             PushOutcome::Moved { now, advertisement } => {
                 Ok(Pushed::Moved(now.map(|_| Box::new(advertisement))))
             }
-            PushOutcome::Refused { text } => Err(self.refused_push(&text)),
+            PushOutcome::Refused { text } => Ok(Pushed::Refused(self.refused_push(&text))),
             PushOutcome::Transient(error) | PushOutcome::Failed(error) => Err(from_remote(&error)),
             PushOutcome::Ambiguous { sent, cause } => {
                 let unanswered = Unanswered {

@@ -528,6 +528,8 @@ impl BranchActor {
             }
             // Reported by the code that removes the journal, when no writer exists.
             Occurrence::GivenUp { .. } => {}
+            // Logged with the effect that counts them.
+            Occurrence::Dropped { .. } => {}
             // The journal writer logs each loss.
             Occurrence::JournalLost { .. } => {}
         }

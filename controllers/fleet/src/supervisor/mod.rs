@@ -173,6 +173,13 @@ impl Fleet {
             Command::DropSource(key) => self.remove_provider(&key),
             Command::Mirror(order) => self.mirror(*order).await,
             Command::Withdraw(target) => self.withdraw(&target).await,
+            Command::Evict(target) => self.evict(&target).await,
+            Command::EvictRecovered(key, except) => {
+                if let Some(slot) = self.branches.get(&key) {
+                    let message = BranchMessage::EvictRecovered { except };
+                    let _gone = slot.handle.notify(message).await;
+                }
+            }
             Command::Resync(target, collection) => {
                 if let Some(source) = self.source_of(&target) {
                     let _gone = source.resync(target, collection).await;
@@ -372,6 +379,25 @@ impl Fleet {
             self.sync_source(&before.source);
         }
         self.publish_targets();
+    }
+
+    /// A target that was withdrawn earlier has no placement, so its writes are found in the views.
+    async fn evict(&mut self, target: &TargetKey) {
+        let placed = self.placements.get(target);
+        let placed = placed.map(|placement| placement.order.branch.clone());
+        if placed.is_some() {
+            self.withdraw(target).await;
+        }
+        for (key, slot) in &self.branches {
+            let view = slot.view.now();
+            if placed.as_ref() == Some(key)
+                || view.targets.contains_key(target)
+                || view.pending.iter().any(|write| write.target == *target)
+            {
+                let message = BranchMessage::EvictTarget(target.clone());
+                let _gone = slot.handle.notify(message).await;
+            }
+        }
     }
 
     /// Removes a target from its previous actors: first the watches, then the folder.

@@ -6,6 +6,7 @@
 //! file sequences them.
 
 mod applies;
+mod eviction;
 mod gaps;
 mod outcome;
 mod permit;
@@ -32,7 +33,7 @@ use model::{
 use serde::{Deserialize, Serialize};
 
 use crate::cycle::{CycleRequest, Unanswered};
-use crate::effect::{Dropped, Effect};
+use crate::effect::{DropReason, Dropped, Effect};
 use crate::journal::Settled;
 use crate::message::{BranchMessage, Event};
 use permit::CycleState;
@@ -121,6 +122,7 @@ pub struct BranchState {
     recovery: Recovery,
     saves: saves::Saves,
     removals: Removals,
+    evictions: eviction::Evictions,
     unpublished_deletions: unpublished_deletions::UnpublishedDeletions,
     gaps: gaps::Gaps,
     applies: applies::Applies,
@@ -161,6 +163,7 @@ impl BranchState {
             recovery: Recovery::default(),
             saves: saves::Saves::default(),
             removals: Removals::default(),
+            evictions: eviction::Evictions::default(),
             unpublished_deletions: unpublished_deletions::UnpublishedDeletions::default(),
             gaps: gaps::Gaps::default(),
             applies: applies::Applies::default(),
@@ -214,7 +217,7 @@ impl BranchState {
         if !self.settled.is_empty() {
             effects.push(Effect::Settle(std::mem::take(&mut self.settled)));
         }
-        effects.extend(self.dropped.drain(..).map(Effect::Dropped));
+        self.report_dropped(&mut effects);
         self.request_permit_if_due(now, &mut effects);
         self.cycle.pass(now);
         self.end_if_done(now, &mut effects);
@@ -309,6 +312,10 @@ impl BranchState {
                 self.drop_removals(&key);
                 self.gaps.forget_target(&key);
             }
+            BranchMessage::EvictTarget(key) => self.evict(now, &key),
+            BranchMessage::EvictRecovered { except } => {
+                self.drop_recovered(&except, DropReason::PushRefused);
+            }
             BranchMessage::ForgetCollection { target, collection } => {
                 self.targets.forget_collection(&target, &collection);
                 self.gaps.forget(&target, &collection);
@@ -397,6 +404,7 @@ impl BranchState {
             return;
         }
         let request = CycleRequest {
+            evicted: self.evicted_writes(),
             trusted: self.trusted && self.unanswered.is_empty(),
             known_tip: self.base.as_ref().and_then(|base| base.commit.clone()),
             unanswered: self.unanswered.clone(),

@@ -57,6 +57,8 @@ impl BranchState {
             // A draft may have been refused on an older tip than the one that was scanned.
             self.targets.forget_write_refusals();
         }
+        // Before the publication, which covers every pending write up to its last one.
+        self.drop_evicted(&outcome.dropped);
         if let Some(published) = outcome.published {
             self.take_publication(now, published, effects);
             // An error after a batch was pushed starts a new backoff.
@@ -73,6 +75,7 @@ impl BranchState {
                 // Neither the branch nor its parent is there, so nothing has landed.
                 let is_nowhere = cycle_error.kind == PublicationErrorKind::ParentMissing;
                 self.take_error(now, cycle_error);
+                self.retry_for_evictions(now);
                 if is_nowhere {
                     self.resolve_doubts(now, &outcome.landed);
                 }

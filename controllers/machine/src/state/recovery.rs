@@ -125,6 +125,8 @@ impl Recovery {
             | BranchMessage::Observed(..)
             | BranchMessage::ConfigureTarget(_)
             | BranchMessage::WithdrawTarget(_)
+            | BranchMessage::EvictTarget(_)
+            | BranchMessage::EvictRecovered { .. }
             | BranchMessage::AcknowledgeGaps(_)
             | BranchMessage::ForgetCollection { .. } => {
                 if !self.is_unresolved {
@@ -328,11 +330,16 @@ impl BranchState {
             .waits_until()
             .is_some_and(|until| until <= now.monotonic);
         if due {
-            let waiting = std::mem::take(&mut self.recovery.waiting);
-            for write in waiting {
-                let numbers = Numbers::one(write.number);
-                self.let_go(&write.delivery.target, numbers, DropReason::TargetMissing);
-            }
+            self.drop_recovered(&BTreeSet::new(), DropReason::TargetMissing);
+        }
+    }
+
+    /// Drops the recovered writes that are not replayed yet, except those of some targets.
+    pub(super) fn drop_recovered(&mut self, except: &BTreeSet<TargetKey>, why: DropReason) {
+        let is_dropped = |write: &mut RecoveredDelivery| !except.contains(&write.delivery.target);
+        let dropped: Vec<_> = self.recovery.waiting.extract_if(.., is_dropped).collect();
+        for write in dropped {
+            self.let_go(&write.delivery.target, Numbers::one(write.number), why);
         }
     }
 }

@@ -115,6 +115,20 @@ impl Saves {
         }
     }
 
+    /// Fails the saves of a target whose writes match. They are finished at the end of the step.
+    pub(super) fn fail_writes(
+        &mut self,
+        target: &TargetKey,
+        matches: impl Fn(WriteId) -> bool,
+        cause: &str,
+    ) {
+        for save in self.writing.values_mut() {
+            if save.accepted.save.target == *target && matches(save.write) {
+                save.failure = Some(cause.to_owned());
+            }
+        }
+    }
+
     pub(super) fn note_refusals(&mut self, cycle: &CycleOutcome) {
         for save in self.writing.values_mut() {
             save.note_refusals(cycle);

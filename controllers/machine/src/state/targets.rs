@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use board::{CollectionProgress, FolderState, LayoutView, Retention};
-use model::{Collection, CommitId, Layout, Millis, Now, Refusal, ResourceId, TargetKey};
+use model::{
+    Collection, CommitId, FolderPath, Layout, Millis, Now, Refusal, ResourceId, TargetKey,
+};
 
 use crate::cycle::FolderScan;
 use crate::message::TargetConfig;
@@ -167,6 +169,15 @@ impl Targets {
     pub(super) fn note_lost(&mut self, key: &TargetKey, collection: Collection) {
         if let Some(state) = self.states.get_mut(key) {
             state.lost.insert(collection);
+        }
+    }
+
+    /// Asks for snapshots of the targets that write in a folder, because a commit that they planned on is dropped.
+    pub(super) fn resync_overlapping(&mut self, folder: &FolderPath) {
+        for state in self.states.values_mut() {
+            if state.config.folder.overlaps(folder) {
+                state.lost.extend(state.collections.keys().cloned());
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod applies;
 mod checkpoints;
+mod eviction;
 mod refused_folder;
 mod saves;
 mod shutdown;

@@ -9,7 +9,7 @@ use model::{
 use serde::{Deserialize, Serialize};
 
 use super::BranchState;
-use crate::effect::{DropReason, Dropped};
+use crate::effect::{DropReason, Dropped, Effect, Occurrence};
 use crate::journal::{Numbers, Settled, Settlement};
 use crate::message::TargetConfig;
 
@@ -61,7 +61,7 @@ pub enum WriteSource {
     Resync,
 }
 
-/// A decided write that is not on the remote yet. It leaves only when it is published or refused.
+/// A decided write that is not on the remote yet. It leaves only when it is published, refused or evicted.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PendingWrite {
     /// The number of the draft that it came from.
@@ -224,18 +224,25 @@ impl BranchState {
         }
     }
 
-    /// Drops accepted changes of a target without planning them.
+    /// Drops accepted changes of a target.
     pub(super) fn let_go(&mut self, target: &TargetKey, numbers: Numbers, why: DropReason) {
         let count = u64::try_from(numbers.iter().count()).unwrap_or(u64::MAX);
         if count == 0 {
             return;
         }
-        if matches!(why, DropReason::TargetGone | DropReason::TargetMissing) {
+        if matches!(
+            why,
+            DropReason::TargetGone | DropReason::TargetMissing | DropReason::PushRefused
+        ) {
             for number in numbers.iter() {
                 self.unpublished_deletions.hold_until_snapshot(number);
             }
         }
         self.settle(numbers, Settlement::Dropped);
+        self.count_dropped(target, why, count);
+    }
+
+    pub(super) fn count_dropped(&mut self, target: &TargetKey, why: DropReason, count: u64) {
         let same = |known: &&mut Dropped| known.why == why && known.target == *target;
         match self.dropped.iter_mut().find(same) {
             Some(known) => known.count += count,
@@ -244,6 +251,19 @@ impl BranchState {
                 why,
                 count,
             }),
+        }
+    }
+
+    /// Reports the changes that were dropped in this step.
+    pub(super) fn report_dropped(&mut self, effects: &mut Vec<Effect>) {
+        for dropped in self.dropped.drain(..) {
+            if dropped.why.is_loss() {
+                effects.push(Effect::Announce(Box::new(Occurrence::Dropped {
+                    branch: self.identity.key.clone(),
+                    dropped: dropped.clone(),
+                })));
+            }
+            effects.push(Effect::Dropped(dropped));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Decides which changes become Events, and words them. Pure.
 
-use branch::Occurrence;
+use branch::{DropReason, Dropped, Occurrence};
 use crds::GitBranch;
 use crds::conditions::Reason;
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -153,6 +153,12 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 message: format!("{object}{refusal}{hint}"),
             }
         }
+        Occurrence::Dropped { dropped, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: "WritesDropped".to_owned(),
+            message: describe_dropped(dropped),
+        },
         Occurrence::JournalLost { cause, .. } => PendingEvent {
             about,
             warning: true,
@@ -168,6 +174,23 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
             ),
         },
     }
+}
+
+fn describe_dropped(Dropped { target, why, count }: &Dropped) -> String {
+    let cause = match why {
+        DropReason::PushRefused => {
+            "the host refused the push, and the GitTarget was deleted or lost its grant"
+        }
+        DropReason::FolderChanged => "the GitTarget has another folder since the restart",
+        DropReason::TargetMissing => "the GitTarget was not mirrored within an hour of the restart",
+        DropReason::TargetGone | DropReason::Suspended | DropReason::BranchGivenUp => {
+            "the GitTarget is no longer mirrored"
+        }
+    };
+    format!(
+        "dropped {count} unpublished change(s) of GitTarget {target}, because {cause}; the cluster still has them, and \
+         another target can mirror them without their authors"
+    )
 }
 
 /// A GitBranch that is gone can still be named.

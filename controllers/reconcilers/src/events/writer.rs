@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use branch::Occurrence;
-use crds::GitTarget;
+use crds::{GitBranch, GitTarget};
 use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use kube::api::{Patch, PatchParams, PostParams, Request};
@@ -38,6 +38,7 @@ pub(crate) struct EventWriter {
     pub(crate) instance: String,
     /// The GitTargets, to find the object that an occurrence refers to.
     pub(crate) git_targets: Store<GitTarget>,
+    pub(crate) git_branches: Store<GitBranch>,
     /// Events from reconcilers.
     pub(crate) queue: mpsc::Receiver<PendingEvent>,
     /// Reports from branch writers.
@@ -94,6 +95,10 @@ impl EventWriter {
             | Occurrence::Unobserved { target, .. }
             | Occurrence::RemovalWithheld { target, .. }
             | Occurrence::Refused { target, .. } => target,
+            Occurrence::Dropped { branch, .. } => {
+                let object = NamespacedName::from(branch).find(&self.git_branches)?;
+                return Some(occurrence_event(occurrence, object.object_ref(&())));
+            }
             Occurrence::GivenUp { branch, uid, .. }
             | Occurrence::JournalLost { branch, uid, .. } => {
                 return Some(occurrence_event(occurrence, branch_reference(branch, uid)));

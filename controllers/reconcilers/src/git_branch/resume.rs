@@ -3,14 +3,16 @@
 //! Watches only run behind a writer, and the history that they read deletions from expires within minutes. An owner
 //! keeps its branch through an outage anyway, so a restart during one must not make it wait.
 
-use crds::conditions::ConditionType;
+use crds::conditions::{ConditionType, Reason};
+use model::TargetKey;
 use policy::ClaimState;
 
 use super::eligibility::{self, Eligibility};
 use super::observe::{self, Observed, Proven};
 use super::{Memory, apply};
 use crate::claims::ClaimRequest;
-use crate::context::Context;
+use crate::context::{Context, places};
+use crate::convert::conditions;
 use crate::failure::Failure;
 use crate::remote_access;
 
@@ -47,7 +49,21 @@ pub(super) async fn resume(
         result: Ok(()),
     });
     apply::keep(context, observed, &Eligibility::Admitted(candidate), memory).await?;
+    evict_recovered(context, observed).await?;
     Ok(true)
+}
+
+/// If the previous process ended with a refused push, drops the journaled writes of the targets that are gone since.
+/// After any other end they keep waiting for their target.
+async fn evict_recovered(context: &Context, observed: &Observed) -> Result<(), Failure> {
+    let status = observed.object.status.as_ref();
+    let ready = status.and_then(|status| conditions::ready(&status.conditions));
+    if ready.is_some_and(|ready| ready.reason == Reason::PushRefused.as_str()) {
+        let existing = places(context.stores.targets_on(&observed.place));
+        let except = existing.iter().map(TargetKey::from).collect();
+        context.fleet.evict_recovered(&observed.key, except).await?;
+    }
+    Ok(())
 }
 
 /// Returns whether the status shows a writer for this spec and repository. The finalizer alone would not do, because

@@ -77,6 +77,9 @@ async fn bring_about(
             memory.order = None;
         }
     }
+    if decision.evict {
+        context.fleet.evict(&observed.key).await?;
+    }
     if let (true, Some(order)) = (decision.ls_remote, &memory.order) {
         context.fleet.acknowledge_gaps(&observed.key).await?;
         context.fleet.refresh(&order.branch).await?;

@@ -24,6 +24,8 @@ pub(super) struct Decision {
     pub(super) status: GitTargetStatus,
     /// What to ask of the fleet.
     pub(super) mirror: Mirror,
+    /// Whether its writes are dropped if the host refuses them, because it is being deleted or has no grant.
+    pub(super) evict: bool,
     /// Collections of which a fresh snapshot is needed.
     pub(super) resync: Vec<Collection>,
     /// Whether to read the folder and list every collection again.
@@ -47,6 +49,8 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         Ok(order) => (Some(order), None),
         Err(problem) => (None, Some(problem)),
     };
+    let evict = matches!(problem, Some(TargetProblem::NotAuthorized(_)))
+        || is_leaving(observed.subject.object.as_ref());
     let encryption = encryption_gate(observed);
     let usable = matches!(
         encryption,
@@ -75,6 +79,7 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         .unwrap_or_default();
     Decision {
         status,
+        evict,
         ls_remote: needs_relist(observed, order),
         resync: wanted.iter().filter(due).cloned().collect(),
         mirror,

@@ -60,7 +60,7 @@ impl Kind for GitTargets {
         memory: &mut Memory,
     ) -> Result<Next, Failure> {
         let Some(object) = place.find(&self.0.stores.git_targets) else {
-            self.0.fleet.withdraw(&TargetKey::from(place)).await?;
+            self.0.fleet.evict(&TargetKey::from(place)).await?;
             self.0.observers.stop(&TargetKey::from(place));
             return Ok(Next::Forget);
         };
@@ -108,8 +108,8 @@ impl GitTargets {
         uid: Option<Uid>,
         memory: &mut Memory,
     ) -> Result<(), Failure> {
-        if memory.order.is_some() {
-            self.0.fleet.withdraw(&TargetKey::from(place)).await?;
+        if memory.uid.is_some() {
+            self.0.fleet.evict(&TargetKey::from(place)).await?;
         }
         self.0.observers.stop(&TargetKey::from(place));
         let generation = memory.generation;

@@ -323,6 +323,8 @@ fn each_problem_stops_the_mirror_and_names_itself() {
             "{name}"
         );
         assert_eq!(decision(&observed).mirror, Mirror::Stop, "{name}");
+        let is_revoked = reason == "NamespaceNotAuthorized";
+        assert_eq!(decision(&observed).evict, is_revoked, "{name}");
     }
 }
 

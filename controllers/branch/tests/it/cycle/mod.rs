@@ -6,6 +6,7 @@
     reason = "a test and its helpers report a failure by panicking"
 )]
 
+mod eviction;
 mod keep;
 mod others;
 mod recovered;

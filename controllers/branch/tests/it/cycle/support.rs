@@ -47,6 +47,8 @@ pub(crate) struct Server {
     pub pushes: usize,
     /// A peer wins the race against every push of more Git objects than this.
     pub outruns: usize,
+    /// It refuses every push whose tip has this file.
+    pub banned: Option<&'static str>,
     /// Pushes that wait for [`Server::catch_up`].
     late: Vec<PushRequest>,
     /// Whether each push was to end with its cycle.
@@ -110,6 +112,16 @@ impl Server {
         self.packs.push(request.pack.clone());
         self.branches
             .insert(request.branch.clone(), request.new.clone());
+    }
+
+    fn is_banned(&mut self, request: &PushRequest) -> bool {
+        let Some(path) = self.banned else {
+            return false;
+        };
+        self.store.take_pack(&request.pack).unwrap();
+        let tip = self.store.snapshot(&request.new, &FolderPath::root());
+        let path = RepoPath::new(path).unwrap();
+        tip.unwrap().files.get(&path).is_some()
     }
 
     pub(crate) fn has_file(&mut self, path: &str) -> bool {
@@ -198,7 +210,7 @@ impl Remote for Line {
             let count = server.pushes.to_string();
             server.commit("peer.txt", &count);
         }
-        if next == Push::Refuses {
+        if next == Push::Refuses || server.is_banned(request) {
             let text = "not by you".to_owned();
             return PushOutcome::Refused { text };
         }
@@ -314,6 +326,7 @@ impl Scene {
             next: Push::Takes,
             pushes: 0,
             outruns: usize::MAX,
+            banned: None,
             late: Vec::new(),
             ends: Vec::new(),
             end_by: None,
@@ -508,6 +521,7 @@ pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -
         targets: targets.iter().map(|target| Arc::clone(target)).collect(),
         pending: Vec::new(),
         drafts,
+        evicted: std::collections::BTreeSet::new(),
         saves: Vec::new(),
         unobserved: std::collections::BTreeMap::new(),
         shared: BTreeMap::new(),

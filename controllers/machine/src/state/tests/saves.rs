@@ -322,3 +322,16 @@ fn a_save_without_a_window_waits_for_the_commit_that_has_its_edits() {
         assert_eq!(world.objects_per_commit()[0], 1);
     }
 }
+
+#[test]
+fn a_save_fails_when_its_refused_commit_is_dropped() {
+    let mut world = World::settled();
+    world.send(delivery("a", "x", 1, "alice"));
+    world.save(save("s", "alice"));
+    world.pass(2_000);
+    world.refuse_push();
+    world.send(BranchMessage::WithdrawTarget(target("a")));
+    world.send(BranchMessage::EvictTarget(target("a")));
+    world.refuse_push();
+    assert!(world.failure("s").contains("dropped"));
+}

@@ -8,6 +8,7 @@
 mod absent;
 mod callers;
 mod claims;
+mod evictions;
 mod offsets;
 mod races;
 mod refusals;
