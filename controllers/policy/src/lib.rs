@@ -38,8 +38,8 @@ pub use grants::{
 pub use in_cluster::InClusterConsent;
 pub use overlap::{CollectionConflict, PathClaim, RuleCollections};
 pub use readiness::{
-    EncryptionGate, EncryptionProblem, FirstReplay, Outage, PathGate, ReadyGate, RenderGate,
-    SourceGate, StreamGate, StreamTrouble, TargetProblem, TargetReadiness,
+    EncryptionGate, EncryptionProblem, FirstReplay, Outage, OutageCause, PathGate, ReadyGate,
+    RenderGate, SourceGate, StreamGate, StreamTrouble, TargetProblem, TargetReadiness,
 };
 pub use source_scope::{NamespaceItem, NamespaceScope, NamespaceUnion, RequestedNamespace};
 pub use status_floor::{FloorDecision, RemoteProof};

@@ -12,8 +12,8 @@ mod gates;
 mod problem;
 
 pub use gates::{
-    EncryptionGate, EncryptionProblem, FirstReplay, Outage, PathGate, ReadyGate, RenderGate,
-    SourceGate, StreamGate, StreamTrouble,
+    EncryptionGate, EncryptionProblem, FirstReplay, Outage, OutageCause, PathGate, ReadyGate,
+    RenderGate, SourceGate, StreamGate, StreamTrouble,
 };
 pub use problem::TargetProblem;
 
@@ -127,10 +127,10 @@ impl TargetReadiness {
 
     fn publication(&self, set: &mut ConditionSet) {
         if let Some(outage) = &self.outage {
-            let (verdict, reason) = if outage.credential_refused {
-                (Verdict::Stalled, "PushSessionFailed")
-            } else {
-                (Verdict::Progressing, PROGRESSING)
+            let (verdict, reason) = match outage.cause {
+                OutageCause::Credential => (Verdict::Stalled, "PushSessionFailed"),
+                OutageCause::ParentMissing => (Verdict::Progressing, "GitBranchNotReady"),
+                OutageCause::Other => (Verdict::Progressing, PROGRESSING),
             };
             set.contribute(verdict, reason, outage.message());
         }
@@ -250,6 +250,7 @@ impl TargetReadiness {
                     "NoResolvedTypes",
                     message,
                 );
+                set.succeed_with(SUCCEEDED, format!("nothing is mirrored: {message}"));
                 return;
             }
             StreamGate::NotStarted => (

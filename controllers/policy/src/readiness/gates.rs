@@ -76,7 +76,7 @@ pub enum SourceGate {
 /// The state of the target's watches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StreamGate {
-    /// No rule names the target.
+    /// No rule names the target, or all that do are refused.
     NoRules,
     /// Rules name it and select nothing that the source cluster serves.
     NothingServed,
@@ -145,12 +145,22 @@ pub struct Outage {
     pub since: String,
     /// What failed.
     pub failed: String,
-    /// Whether the host refused the credential, which no retry fixes.
-    pub credential_refused: bool,
+    pub cause: OutageCause,
     /// Whether new changes are kept waiting at their source.
     pub intake_paused: bool,
     /// When the next attempt is, in RFC 3339.
     pub retry_at: Option<String>,
+}
+
+/// The class of a push failure.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OutageCause {
+    /// The host refused the credential, which no retry fixes.
+    Credential,
+    /// Neither the branch nor its parent exists, which stalls the GitBranch.
+    ParentMissing,
+    /// Any other; a retry may succeed.
+    Other,
 }
 
 /// How far the first replay is.

@@ -40,7 +40,7 @@ fn streams(tracked: usize, running: usize, blocked: &[&str]) -> StreamGate {
 
 fn outage() -> Outage {
     Outage {
-        credential_refused: false,
+        cause: OutageCause::Other,
         since: "2026-10-21T09:12:00Z".to_owned(),
         failed: "the remote refused the connection".to_owned(),
         intake_paused: false,

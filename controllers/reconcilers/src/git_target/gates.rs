@@ -1,13 +1,14 @@
 //! Derives the gates of a GitTarget from the views of its branch writer and source. Pure.
 
 use board::{
-    ApiHealth, CollectionProgress, FolderState, IntakeState, Publication, StreamState, TargetView,
+    ApiHealth, CollectionProgress, FolderState, IntakeState, Publication, PublicationErrorKind,
+    RuleResolution, StreamState, TargetView,
 };
 use crds::conditions::Reason;
 use model::{Refusal, RefusalCode};
 use policy::{
-    EncryptionGate, EncryptionProblem, FirstReplay, Outage, PathGate, ReadyGate, RenderGate,
-    SourceGate, StreamGate, StreamTrouble,
+    EncryptionGate, EncryptionProblem, FirstReplay, Outage, OutageCause, PathGate, ReadyGate,
+    RenderGate, SourceGate, StreamGate, StreamTrouble,
 };
 
 use super::observe::Observed;
@@ -109,7 +110,11 @@ pub(super) fn streams(observed: &Observed, rules: usize) -> StreamGate {
         return StreamGate::NotStarted;
     };
     if current.streams.is_empty() {
-        return StreamGate::NothingServed;
+        let mut resolutions = current.rules.values();
+        return match resolutions.any(|it| matches!(it, RuleResolution::Resolved { .. })) {
+            true => StreamGate::NothingServed,
+            false => StreamGate::NoRules,
+        };
     }
     let mut blocked = Vec::new();
     let mut intake_paused = observed
@@ -238,7 +243,11 @@ pub(super) fn outage(observed: &Observed) -> Option<Outage> {
             retry_at,
             ..
         } => Some(Outage {
-            credential_refused: *fault == board::PublicationErrorKind::Credential,
+            cause: match fault {
+                PublicationErrorKind::Credential => OutageCause::Credential,
+                PublicationErrorKind::ParentMissing => OutageCause::ParentMissing,
+                _ => OutageCause::Other,
+            },
             since: times::text(*since),
             failed: message.clone(),
             intake_paused: view.intake == IntakeState::Paused,

@@ -834,3 +834,49 @@ fn a_target_whose_keys_were_not_read_is_not_mirrored_without_them() {
     assert_eq!(decision(&observed).mirror, Mirror::Stop);
     assert_eq!(shown(&observed, "Ready"), "False NotChecked");
 }
+
+#[test]
+fn a_missing_parent_is_reported_as_a_branch_that_is_not_ready() {
+    let failing = Publication::Failing {
+        since: NOW,
+        fault: PublicationErrorKind::ParentMissing,
+        message: "push the parent".to_owned(),
+        attempts: 1,
+        retry_at: NOW,
+    };
+    let observed = Observed {
+        branch_view: Some(branch_view(TargetView::default(), failing)),
+        ..running()
+    };
+    assert_eq!(shown(&observed, "Ready"), "False GitBranchNotReady");
+}
+
+#[test]
+fn a_target_without_a_watch_does_not_say_that_it_mirrors() {
+    let with = |resolution| {
+        let mut view = SourceView::clone(&source_view(StreamState::Streaming, 1));
+        let streams = Arc::make_mut(view.targets.get_mut(&key()).unwrap());
+        streams.streams.clear();
+        streams.rules = [(RuleKey::from(&place("team-a/all")), resolution)].into();
+        Observed {
+            source_view: Some(Arc::new(view)),
+            ..running()
+        }
+    };
+    for refused in [
+        RuleResolution::Overlaps {
+            message: "no".to_owned(),
+        },
+        RuleResolution::NotAllowed {
+            message: "no".to_owned(),
+        },
+    ] {
+        assert_eq!(shown(&with(refused), "Ready"), "False NoResolvedTypes");
+    }
+    let unserved = with(RuleResolution::Resolved {
+        collections: Vec::new(),
+        unresolved: vec!["widgets".to_owned()],
+    });
+    assert_eq!(shown(&unserved, "Ready"), "True Succeeded");
+    assert!(message(&unserved).starts_with("nothing is mirrored"));
+}
