@@ -54,6 +54,9 @@ pub const REQUESTED_AT: &str = "reconcile.configbutler.ai/requestedAt";
 /// Annotation with the time at which a finished CommitRequest is deleted.
 pub const DELETE_AFTER: &str = "configbutler.ai/delete-after";
 
+/// Annotation with the UID under which a CommitRequest has finished. Unlike the status, it survives a backup.
+pub const FINISHED_UID: &str = "configbutler.ai/finished-uid";
+
 /// Finalizer of a GitBranch that has claimed its branch.
 pub const GIT_BRANCH_FINALIZER: &str = "configbutler.ai/git-branch";
 

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Origin;
 use super::admission::{self, Admission};
+use super::retention::is_restored;
 use super::server::{RETRY_INTERVAL, Server, Verb, warn_retrying};
 use super::status::{self, Ending};
 use crate::context::git_branch_of;
@@ -54,6 +55,11 @@ impl Server {
         let attach_timeout = Duration::from_millis(window.attach_timeout);
         let origin = &self.cluster.origin;
         let ending = match admission::admit(&self.context.stores, origin, &request) {
+            Admission::Admitted { .. } if is_restored(&request) => Ending::new(
+                Reason::FinalizeFailed,
+                "the request is a restored or copied one, so nothing was saved again; to save, create a new request \
+                 without the old labels and annotations",
+            ),
             Admission::Admitted { .. } if is_overdue && !is_claimed => Ending::new(
                 Reason::FinalizeFailed,
                 "the request was not acted on within its safety window; create a new request",
