@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use branch::BranchIdentity;
 use crds::GitBranch;
-use fleet::{BranchOrder, RemoteFactory};
+use fleet::BranchOrder;
 use kube::Api;
 use model::{BranchName, GitBranchKey, GitProviderKey};
-use repository::Endpoint;
 
 use super::Memory;
 use super::decide::{Decision, Step};
 use super::eligibility::Eligibility;
 use super::observe::Observed;
+use super::rotation::{self, Origin};
 use crate::claims::ClaimRequest;
 use crate::context::Context;
 use crate::failure::Failure;
@@ -27,7 +27,7 @@ use crate::status::{self, Outcome};
 pub(super) const WHILE_DRAINING: Duration = Duration::from_secs(1);
 
 pub(super) async fn apply(
-    context: &Context,
+    context: &Arc<Context>,
     observed: &Observed,
     eligibility: &Eligibility,
     decision: Decision,
@@ -107,7 +107,7 @@ pub(super) async fn drain(
 }
 
 pub(super) async fn keep(
-    context: &Context,
+    context: &Arc<Context>,
     observed: &Observed,
     eligibility: &Eligibility,
     memory: &mut Memory,
@@ -145,13 +145,22 @@ async fn keep_protected(context: &Context, observed: &Observed) -> Result<(), Fa
 
 /// Builds the writer's configuration; `None` if the remote endpoint cannot be built, which leaves a running writer
 /// unchanged.
-fn order(context: &Context, observed: &Observed, eligibility: &Eligibility) -> Option<BranchOrder> {
+fn order(
+    context: &Arc<Context>,
+    observed: &Observed,
+    eligibility: &Eligibility,
+) -> Option<BranchOrder> {
     let Eligibility::Admitted(candidate) = eligibility else {
         return None;
     };
     let provider = observed.provider.as_ref()?;
     let access = observed.proof.as_ref()?.access.as_ref()?;
     let parent = observed.object.spec.parent_branch.as_deref();
+    let origin = Origin {
+        context: Arc::downgrade(context),
+        place: observed.provider_place.clone()?,
+        provider: Arc::clone(provider),
+    };
     Some(BranchOrder {
         identity: BranchIdentity {
             key: candidate.key.clone(),
@@ -167,15 +176,7 @@ fn order(context: &Context, observed: &Observed, eligibility: &Eligibility) -> O
         signing: signing::order(&context.client, observed.provider_place.as_ref()?, provider),
         journal_key: observed.journal_key.clone().and_then(Result::ok),
         remote_stamp: access.stamp.clone(),
-        remote: factory(access.endpoint.clone()),
-    })
-}
-
-fn factory(endpoint: Endpoint) -> RemoteFactory {
-    let runtime = tokio::runtime::Handle::current();
-    Arc::new(move |cancel| {
-        let remote = endpoint.remote(runtime.clone(), cancel);
-        remote.map_err(|error| error.to_string())
+        remote: rotation::factory(access.clone(), origin),
     })
 }
 

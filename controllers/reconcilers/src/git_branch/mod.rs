@@ -7,6 +7,7 @@ mod observe;
 pub(crate) mod push_notice;
 mod remote_status;
 mod resume;
+mod rotation;
 #[cfg(test)]
 mod tests;
 pub(crate) mod watches;

@@ -3,6 +3,8 @@
 //! Watches only run behind a writer, and the history that they read deletions from expires within minutes. An owner
 //! keeps its branch through an outage anyway, so a restart during one must not make it wait.
 
+use std::sync::Arc;
+
 use crds::conditions::{ConditionType, Reason};
 use model::TargetKey;
 use policy::ClaimState;
@@ -18,7 +20,7 @@ use crate::remote_access;
 
 /// Returns whether the writer was started.
 pub(super) async fn resume(
-    context: &Context,
+    context: &Arc<Context>,
     observed: &mut Observed,
     eligibility: &Eligibility,
     memory: &mut Memory,

@@ -19,6 +19,7 @@ fn who_is_not_let_in_says_why_and_goes_on_when_it_is() {
             a_token_expires_before_the_session,
             a_token_expires_within_the_session,
             a_token_is_replaced,
+            a_token_is_rotated,
             a_token_that_may_only_read,
             a_page_to_log_in,
             the_other_service_answers,
@@ -89,6 +90,19 @@ fn a_token_is_replaced(stage: &Stage, case: &str) {
     place.wait("settings", "first");
     let oracle = place.oracle("main", &[&theirs]);
     place.check_edits(&oracle, "settings", &["before", "first"]);
+}
+
+fn a_token_is_rotated(stage: &Stage, case: &str) {
+    let host = host();
+    let place = Tenant::seeded_at(&host, stage, case);
+    place.start(&place.mirror());
+    give(&place, &json!({"password": "renewed"}));
+    host.set_access(Access::basic(GIT_USER, "renewed"));
+    place.publish("settings", "first");
+    place.wait_nothing_pending();
+    let log = stage.operator().unwrap().log();
+    let is_failure = |line: &&str| line.contains("cannot publish") && line.contains(&place.name);
+    assert_eq!(log.lines().find(is_failure), None);
 }
 
 fn a_token_that_may_only_read(stage: &Stage, case: &str) {
