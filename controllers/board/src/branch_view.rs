@@ -241,6 +241,8 @@ pub struct TargetView {
     pub gaps: BTreeMap<Collection, Gap>,
     /// The documents that those gaps left.
     pub unobserved: Option<Unobserved>,
+    /// Objects whose documents are not updated, because a controller owns them.
+    pub controller_owned: Arc<std::collections::BTreeSet<ResourceId>>,
     /// Set if the folder is shared with an applier.
     pub shared: Option<crate::SharedView>,
     pub read_request: crate::ReadRequest,

@@ -3,7 +3,7 @@
 use board::{BranchView, Reader};
 use branch::{BranchHandle, BranchMessage};
 use futures::future::BoxFuture;
-use model::{Collection, Delivery, Snapshot, TargetKey};
+use model::{Adoption, Collection, Delivery, Snapshot, TargetKey};
 use source::{Acceptance, Handover, Published, Sink};
 
 /// The inbox and the view of one branch writer, as a source sees it.
@@ -32,6 +32,20 @@ impl Sink for BranchSink {
 
     fn forget(&self, target: TargetKey, collection: Collection) -> BoxFuture<'_, Handover> {
         let message = BranchMessage::ForgetCollection { target, collection };
+        Box::pin(async move { answer(self.0.notify(message).await) })
+    }
+
+    fn adoption(
+        &self,
+        target: TargetKey,
+        collection: Collection,
+        adoption: Adoption,
+    ) -> BoxFuture<'_, Handover> {
+        let message = BranchMessage::Adoption {
+            target,
+            collection,
+            adoption,
+        };
         Box::pin(async move { answer(self.0.notify(message).await) })
     }
 

@@ -48,7 +48,7 @@ pub struct CycleRequest {
     /// What edits of each shared folder are checked against.
     #[serde(default, with = "crate::record::as_pairs")]
     pub shared: BTreeMap<TargetKey, crate::applier::SharedFolder>,
-    /// The objects whose documents gaps left in each folder. A scan finds out which documents are gone.
+    /// For each folder, the objects that gaps left or that a controller owns. A scan finds out which have no document.
     #[serde(default, with = "crate::record::as_pairs")]
     pub unobserved: BTreeMap<TargetKey, Vec<ResourceId>>,
 }

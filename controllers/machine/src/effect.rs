@@ -1,5 +1,7 @@
 //! Effects that the state machine requests. The shell runs them without making decisions.
 
+use std::collections::BTreeSet;
+
 use model::{BranchName, CommitId, GitBranchKey, Refusal, ResourceId, TargetKey, Uid};
 use serde::{Deserialize, Serialize};
 
@@ -106,6 +108,11 @@ pub enum Occurrence {
         /// The target whose folder has them.
         target: TargetKey,
         documents: board::Unobserved,
+    },
+    /// Documents are no longer updated, because a controller owns their objects.
+    ControllerOwned {
+        target: TargetKey,
+        objects: BTreeSet<ResourceId>,
     },
     /// A removal in a shared folder was not written, because it may not be a user's.
     RemovalWithheld {

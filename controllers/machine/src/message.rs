@@ -62,6 +62,12 @@ pub enum BranchMessage {
         target: TargetKey,
         collection: Collection,
     },
+    /// News about the objects of a collection that a controller owns.
+    Adoption {
+        target: TargetKey,
+        collection: Collection,
+        adoption: model::Adoption,
+    },
     /// A user has acknowledged the documents that gaps left in the target's folder.
     AcknowledgeGaps(TargetKey),
     /// Sets the committer of later commits.

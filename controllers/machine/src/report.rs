@@ -138,6 +138,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         unpublished_deletions: state.unpublished_deletions(key),
         gaps: state.open_gaps(key),
         unobserved: state.unobserved(key),
+        controller_owned: target.owned.documented.clone(),
         shared: state.shared_view(key),
         read_request: state.read_request(key),
     }

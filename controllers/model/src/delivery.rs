@@ -1,5 +1,6 @@
 //! Messages from a watch to a branch writer.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -119,6 +120,17 @@ pub struct Snapshot {
     /// Set if deletions before the snapshot may have been missed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gap: Option<Gap>,
+}
+
+/// News about which objects of a collection a controller owns. Such objects are not mirrored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Adoption {
+    /// All of them, as of a list.
+    Listed(BTreeSet<ResourceId>),
+    /// A controller has adopted a mirrored object.
+    Adopted(ResourceId),
+    /// An owned object has lost its controller, or is gone.
+    Released(ResourceId),
 }
 
 impl Delivery {

@@ -26,7 +26,7 @@ pub mod time;
 pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Sharing, Writer};
 pub use applier_owner::ApplierOwner;
 pub use author::{Author, Identity, Signature};
-pub use delivery::{Change, Delivery, Gap, Operation, Recovered, Snapshot};
+pub use delivery::{Adoption, Change, Delivery, Gap, Operation, Recovered, Snapshot};
 pub use fields::FieldPath;
 pub use files::{
     Content, ContentId, Contents, Directory, FileChange, FileEntry, FileTree, Files, FilesInMemory,

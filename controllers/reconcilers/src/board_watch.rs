@@ -270,6 +270,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         pending_objects,
         resync_needed,
         unobserved,
+        controller_owned,
         shared,
         read_request: _,
         // These two only move checkpoints.
@@ -280,6 +281,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
     waits(before.pending_objects) == waits(*pending_objects)
         && before.folder == *folder
         && before.layout == *layout
+        && before.controller_owned == *controller_owned
         && before.stale_recipients == *stale_recipients
         && before.refused == *refused
         && before.collections == *collections

@@ -1,7 +1,7 @@
 //! The interface through which watches deliver changes.
 
 use futures::future::BoxFuture;
-use model::{Collection, CommitId, Delivery, Gap, Snapshot, TargetKey};
+use model::{Adoption, Collection, CommitId, Delivery, Gap, Snapshot, TargetKey};
 
 /// The destination of a target's changes, implemented elsewhere on top of a branch handle.
 ///
@@ -23,6 +23,16 @@ pub trait Sink: Send + Sync + 'static {
     /// Signals that the collection no longer feeds the target. Ordered after all its deliveries and before those of any
     /// replacement watch.
     fn forget(&self, target: TargetKey, collection: Collection) -> BoxFuture<'_, Handover>;
+
+    /// Reports which objects a controller owns. Ordered after the changes that were accepted before.
+    fn adoption(
+        &self,
+        _target: TargetKey,
+        _collection: Collection,
+        _adoption: Adoption,
+    ) -> BoxFuture<'_, Handover> {
+        Box::pin(std::future::ready(Handover::Accepted))
+    }
 
     /// Returns whether the sink has paused intake; reported as the reason why a watch waits.
     fn intake_paused(&self) -> bool;

@@ -523,6 +523,9 @@ impl BranchActor {
             } => {
                 tracing::warn!(%branch, %target, %object, "not writing a removal, because {cause}");
             }
+            Occurrence::ControllerOwned { target, objects } => {
+                tracing::warn!(%branch, %target, documents = objects.len(), "not updating documents whose objects a controller owns");
+            }
             Occurrence::Refused { target, refusal } => {
                 tracing::warn!(%branch, %target, code = %refusal.code, "not written: {refusal}");
             }

@@ -9,6 +9,7 @@ mod applies;
 mod eviction;
 mod gaps;
 mod outcome;
+mod owned;
 mod permit;
 mod recovery;
 mod removals;
@@ -320,6 +321,11 @@ impl BranchState {
                 self.targets.forget_collection(&target, &collection);
                 self.gaps.forget(&target, &collection);
             }
+            BranchMessage::Adoption {
+                target,
+                collection,
+                adoption,
+            } => self.take_adoption(&target, &collection, adoption),
             BranchMessage::AcknowledgeGaps(target) => self.gaps.acknowledge(&target),
             BranchMessage::UseCommitter(committer) => self.committer = committer,
             BranchMessage::CredentialChanged => self.try_at_once(now),
@@ -419,7 +425,7 @@ impl BranchState {
             saves: self.saves.writes(),
             history: self.history_queries(),
             shared: self.shared_folders(),
-            unobserved: self.gaps.documents(),
+            unobserved: self.document_queries(),
         };
         self.ls_remote_wanted = false;
         self.cycle = CycleState::Runs;

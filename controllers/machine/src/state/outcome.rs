@@ -34,18 +34,18 @@ impl BranchState {
             self.targets.reconsider_refusals();
             self.foreign = outcome.foreign;
         }
-        for scan in outcome.folders {
+        for scan in &outcome.folders {
             self.gaps.resolve(&scan.target, scan.removed.iter());
             if let Some(target) = self.targets.get_mut(&scan.target) {
-                let is_news = target.note_scan(&scan);
-                target.note_layout(now, scan.layout, scan.commit);
-                target.stale_recipients = scan.stale_recipients;
+                let is_news = target.note_scan(scan);
+                target.note_layout(now, scan.layout.clone(), scan.commit.clone());
+                target.stale_recipients.clone_from(&scan.stale_recipients);
                 target.forget_retained(now, &scan.removed);
                 if !is_news {
                     continue;
                 }
             }
-            self.take_folder(&scan.target, scan.state, effects);
+            self.take_folder(&scan.target, scan.state.clone(), effects);
         }
         for replay in outcome.replayed {
             self.take_replay(replay, effects);
@@ -63,6 +63,9 @@ impl BranchState {
             self.take_publication(now, published, effects);
             // An error after a batch was pushed starts a new backoff.
             self.retry = None;
+        }
+        for scan in &outcome.folders {
+            self.check_owned(scan, effects);
         }
         match outcome.cycle_error {
             None => {

@@ -128,6 +128,7 @@ impl Recovery {
             | BranchMessage::EvictTarget(_)
             | BranchMessage::EvictRecovered { .. }
             | BranchMessage::AcknowledgeGaps(_)
+            | BranchMessage::Adoption { .. }
             | BranchMessage::ForgetCollection { .. } => {
                 if !self.is_unresolved {
                     return Some(message);

@@ -321,7 +321,7 @@ impl BranchState {
             .saw_other_author = saw_other_author;
     }
 
-    fn has_unpushed_writes(&self, target: &TargetKey) -> bool {
+    pub(super) fn has_unpushed_writes(&self, target: &TargetKey) -> bool {
         self.drafts.iter().any(|draft| draft.target_key() == target)
             || self.pending.iter().any(|write| write.target.key == *target)
     }

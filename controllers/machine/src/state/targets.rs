@@ -33,6 +33,8 @@ pub struct TargetState {
     pub last_commit: Option<CommitId>,
     /// Collections of which a change was dropped, so that only a fresh snapshot brings it back.
     pub lost: BTreeSet<Collection>,
+    /// The objects that a controller owns.
+    pub(crate) owned: super::owned::OwnedObjects,
     /// The commit at which the folder was last scanned.
     scanned_at: Option<CommitId>,
     /// Whether a write was refused although the scan before it accepted the folder.
@@ -94,6 +96,10 @@ impl Targets {
         self.states.iter()
     }
 
+    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = (&TargetKey, &mut TargetState)> {
+        self.states.iter_mut()
+    }
+
     pub(super) fn get(&self, key: &TargetKey) -> Option<&TargetState> {
         self.states.get(key)
     }
@@ -152,6 +158,7 @@ impl Targets {
         Arc::make_mut(&mut state.collections).remove(collection);
         state.retained.remove(collection);
         state.lost.remove(collection);
+        state.owned.retain(|id| !collection.holds(id));
         state.refused.retain(|id, _| !collection.holds(id));
     }
 
@@ -209,6 +216,7 @@ impl TargetState {
             retention_changed_at: 0,
             last_commit: None,
             lost: BTreeSet::new(),
+            owned: super::owned::OwnedObjects::default(),
             scanned_at: None,
             refused_by_write: false,
         }

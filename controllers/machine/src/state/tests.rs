@@ -3,6 +3,7 @@
 mod applies;
 mod checkpoints;
 mod eviction;
+mod owned;
 mod refused_folder;
 mod saves;
 mod shutdown;

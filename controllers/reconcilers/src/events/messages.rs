@@ -120,6 +120,12 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
             reason: Reason::HistoryUnavailable.as_str().to_owned(),
             message: crate::git_target::deletions::describe(documents),
         },
+        Occurrence::ControllerOwned { objects, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: "ControllerOwned".to_owned(),
+            message: crate::git_target::owned::describe(objects),
+        },
         Occurrence::RemovalWithheld {
             object,
             is_deletion,

@@ -10,7 +10,7 @@ use model::{Collection, Millis};
 use policy::{ConditionSet, ReadyGate, SourceGate, Summary, TargetProblem, TargetReadiness};
 
 use super::observe::Observed;
-use super::{admission, coordination, deletions, gates, layout, sharing};
+use super::{admission, coordination, deletions, gates, layout, owned, sharing};
 use crate::convert::{conditions, times};
 use crate::place::is_leaving;
 use crate::settings::Settings;
@@ -151,6 +151,7 @@ fn evaluate(
     coordination::gate(observed, &mut set);
     sharing::note(observed, &mut set);
     deletions::note(observed, &mut set);
+    owned::note(observed, &mut set);
     set
 }
 

@@ -11,6 +11,7 @@ mod gates;
 mod layout;
 mod observe;
 pub(crate) mod observers;
+pub(crate) mod owned;
 pub(crate) mod refusal_hint;
 mod sharing;
 #[cfg(test)]

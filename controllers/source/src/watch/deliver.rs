@@ -7,7 +7,7 @@ use attribution::Query;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use futures::{FutureExt, StreamExt};
-use model::{ApplierOwner, Author, Change, Delivery, Recovered, Snapshot, Writer};
+use model::{Adoption, ApplierOwner, Author, Change, Delivery, Recovered, Snapshot, Writer};
 use tokio::time::Instant;
 
 use super::author::Held;
@@ -254,7 +254,24 @@ impl<A: CollectionApi> CollectionWatch<A> {
         self.publish_cursor(handing);
         self.progress.snapshot(left_out);
         self.progress.streaming();
-        Ok(())
+        self.report_adoption(handing).await
+    }
+
+    /// Passes on the session's news about owned objects.
+    pub(super) async fn report_adoption(&self, handing: &mut Delivering) -> Flow {
+        let Some(adoption) = handing.session.take_adoption() else {
+            return Ok(());
+        };
+        if matches!(adoption, Adoption::Adopted(_)) {
+            // The object's creation may still wait for its author, and without it there is no document to report.
+            Box::pin(self.all_accepted(handing)).await?;
+        }
+        let (target, collection) = (self.target.clone(), self.collection.clone());
+        let sending = self.sink.adoption(target, collection, adoption);
+        match self.cancel.run_until_cancelled(sending).await {
+            Some(handed) => self.check(handed),
+            None => Err(Ended::ForGood(WatchEnd::Stopped)),
+        }
     }
 
     /// Waits until the sink has taken something, and shows when it takes nothing at all.

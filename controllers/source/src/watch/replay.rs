@@ -3,7 +3,7 @@
 //! An object may appear more than once, and concurrent changes are mixed in; the last event for each object wins.
 //! Removals seen during the replay are kept and delivered after the snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{DesiredObject, LeftOut, ResourceId, Uid};
@@ -123,6 +123,14 @@ impl Replay {
     /// Returns how many objects have arrived.
     pub(super) fn received(&self) -> usize {
         self.received
+    }
+
+    /// Returns the objects that a controller owns.
+    pub(super) fn owned(&self) -> BTreeSet<ResourceId> {
+        let owned = self.objects.iter().filter(|(_, replayed)| {
+            matches!(replayed, Replayed::LeftOut(LeftOut::ControllerOwned { .. }))
+        });
+        owned.map(|(id, _)| id.clone()).collect()
     }
 
     /// Adds everything up. `before` is what was remembered until now; it stays true of an object that still

@@ -413,6 +413,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
             snapshot @ Step::Snapshot { .. } => return Ok(Some(snapshot)),
         }
+        self.report_adoption(handing).await?;
         Ok(None)
     }
 

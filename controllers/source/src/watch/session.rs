@@ -3,18 +3,20 @@
 //! It has no connection, clock or sink. The loop feeds it events in order and delivers the results. The cursor advances
 //! only after a delivery is accepted, so anything lost in between is received again.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
 use model::fields::{classify_change, classify_removal};
 use model::{
-    ApplierOwner, Change, DesiredObject, LeftOut, Operation, ResourceId, ServedType, Writer,
+    Adoption, ApplierOwner, Change, DesiredObject, LeftOut, Operation, ResourceId, ServedType,
+    Writer,
 };
 use serde_json::{Map, Value};
 
 use super::classify::{Classified, classify};
 use super::memory::{Known, Memory};
+use super::owned::Owned;
 use super::replay::{ObjectSet, Replay, SeenRemoval};
 
 /// One event of a stream. Errors are not events; they end the stream.
@@ -128,6 +130,7 @@ enum Accepted {
     },
     Snapshot {
         memory: Memory,
+        owned: BTreeSet<ResourceId>,
         removals: Vec<SeenRemoval>,
         resource_version: String,
     },
@@ -145,6 +148,7 @@ pub(crate) struct Session {
     /// The cursor at which the running replay interrupted the stream.
     interrupted_at: Option<String>,
     memory: Memory,
+    owned: Owned,
     /// Removals that were seen among the initial events, to be delivered behind the snapshot.
     deferred: VecDeque<SeenRemoval>,
     receipt_is_out: bool,
@@ -174,6 +178,7 @@ impl Session {
             phase: Phase::Replaying(Replay::default()),
             interrupted_at: None,
             memory: Memory::default(),
+            owned: Owned::default(),
             deferred: VecDeque::new(),
             receipt_is_out: false,
             unaccepted: 0,
@@ -196,6 +201,11 @@ impl Session {
     /// Returns the applier of the object that the last event left unchanged.
     pub(super) fn take_skipped_owner(&mut self) -> Option<ApplierOwner> {
         self.skipped_owner.take()
+    }
+
+    /// Returns what the last event or accepted snapshot has changed about the objects that a controller owns.
+    pub(super) fn take_adoption(&mut self) -> Option<Adoption> {
+        self.owned.take_news()
     }
 
     /// Returns how the next stream must be opened.
@@ -360,10 +370,12 @@ impl Session {
             }
             Accepted::Snapshot {
                 memory,
+                owned,
                 removals,
                 resource_version,
             } => {
                 self.memory = memory;
+                self.owned.listed(owned);
                 self.interrupted_at = None;
                 self.deferred = removals.into();
                 self.phase = Phase::Live {
@@ -380,12 +392,14 @@ impl Session {
             Phase::Replaying(replay) => replay,
             Phase::Live { .. } => Replay::default(),
         };
+        let owned = replay.owned();
         let (set, memory, removals) = replay.finish(&self.memory);
         Step::Snapshot {
             set,
             resource_version: resource_version.clone(),
             receipt: Receipt(Accepted::Snapshot {
                 memory,
+                owned,
                 removals,
                 resource_version,
             }),
@@ -393,7 +407,9 @@ impl Session {
     }
 
     fn written(&mut self, value: Map<String, Value>, operation: Operation) -> Step {
-        match self.classify(value) {
+        let classified = self.classify(value);
+        self.owned.see(&classified, false, &self.memory);
+        match classified {
             Classified::Wanted(object) => self.upsert(object, operation),
             Classified::RemovedObject {
                 id,
@@ -477,7 +493,9 @@ impl Session {
     }
 
     fn deleted(&mut self, value: Map<String, Value>) -> Step {
-        let (id, uid, owner, resource_version) = match self.classify(value) {
+        let classified = self.classify(value);
+        self.owned.see(&classified, true, &self.memory);
+        let (id, uid, owner, resource_version) = match classified {
             Classified::Wanted(object) => (
                 object.id().clone(),
                 object.uid().cloned(),

@@ -442,3 +442,27 @@ fn skips_have_their_reasons() {
     assert!(matches!(step, Step::Skipped(Skip::Malformed)), "{step:?}");
     assert_eq!(session.cursor(), "101");
 }
+
+#[test]
+fn adoption_and_release_are_reported_once() {
+    use model::Adoption;
+    let mut session = Played::live(&["a@1 x", "b@2 x owned"]);
+    let listed = session.0.take_adoption();
+    assert!(matches!(listed, Some(Adoption::Listed(all)) if all.len() == 1));
+    for (event, expected) in [
+        (modified("a@101 x owned"), "adopted a"),
+        (modified("a@102 y owned"), ""),
+        (added("c@103 x owned"), ""),
+        (modified("a@104 x"), "released a"),
+        (deleted("b@105 x owned"), "released b"),
+    ] {
+        session.play(event);
+        let news = match session.0.take_adoption() {
+            Some(Adoption::Adopted(id)) => format!("adopted {}", id.name),
+            Some(Adoption::Released(id)) => format!("released {}", id.name),
+            Some(Adoption::Listed(_)) => "listed".to_owned(),
+            None => String::new(),
+        };
+        assert_eq!(news, expected);
+    }
+}

@@ -1,0 +1,48 @@
+//! Tracks the objects that a controller owns, so that the branch writer can report those that have a document.
+
+use std::collections::BTreeSet;
+
+use model::{Adoption, LeftOut, ResourceId};
+
+use super::classify::Classified;
+use super::memory::Memory;
+
+#[derive(Debug, Default)]
+pub(super) struct Owned {
+    /// The objects that were reported as owned.
+    objects: BTreeSet<ResourceId>,
+    news: Option<Adoption>,
+}
+
+impl Owned {
+    pub(super) fn listed(&mut self, objects: BTreeSet<ResourceId>) {
+        self.objects.clone_from(&objects);
+        self.news = Some(Adoption::Listed(objects));
+    }
+
+    /// Notes a live event. An object that is created with its controller is not reported: controllers create many, and
+    /// only one that was mirrored has lost something.
+    pub(super) fn see(&mut self, object: &Classified, is_deleted: bool, mirrored: &Memory) {
+        let (id, is_owned) = match object {
+            Classified::Wanted(object) => (object.id(), false),
+            Classified::RemovedObject { id, .. } => (id, false),
+            Classified::LeftOut {
+                id: Some(id),
+                reason,
+                ..
+            } => (id, matches!(reason, LeftOut::ControllerOwned { .. })),
+            Classified::LeftOut { id: None, .. } => return,
+        };
+        if is_owned && !is_deleted {
+            if mirrored.contains(id) && self.objects.insert(id.clone()) {
+                self.news = Some(Adoption::Adopted(id.clone()));
+            }
+        } else if self.objects.remove(id) {
+            self.news = Some(Adoption::Released(id.clone()));
+        }
+    }
+
+    pub(super) fn take_news(&mut self) -> Option<Adoption> {
+        self.news.take()
+    }
+}
