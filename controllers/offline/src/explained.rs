@@ -4,6 +4,7 @@ use anyhow::Result;
 use manifests::plan::{Change, Difference, Explanation, Fix, ShownValue, Supplier};
 use manifests::preview;
 use model::FileTree;
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -13,7 +14,7 @@ use super::disk::unread;
 const WITHHELD: &str = "(withheld)";
 
 /// The details of a refusal; part of its report.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, JsonSchema)]
 pub(super) struct ExplanationReport {
     /// The field's value in the folder, if any.
     expected: Option<Value>,
@@ -28,7 +29,7 @@ pub(super) struct ExplanationReport {
 }
 
 /// The line that gives a field its value.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub(super) struct SupplierReport {
     pub(super) kind: &'static str,
     pub(super) file: String,
@@ -37,7 +38,7 @@ pub(super) struct SupplierReport {
 }
 
 /// One field in which folder and object differ.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 struct DifferenceReport {
     field: Option<String>,
     file: Option<String>,
@@ -47,7 +48,7 @@ struct DifferenceReport {
 }
 
 /// A change of a file or of a setting.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub(super) struct FixReport {
     /// What to do.
     action: String,

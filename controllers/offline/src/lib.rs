@@ -67,6 +67,24 @@ pub fn plan(arguments: &Plan) -> ExitCode {
     exit(plan::run(arguments))
 }
 
+/// Returns the JSON schema of each command's report.
+pub fn report_schemas() -> [(&'static str, serde_json::Value); 2] {
+    let mut generator = schemars::generate::SchemaSettings::default()
+        .for_serialize()
+        .with(|settings| settings.inline_subschemas = true)
+        .into_generator();
+    [
+        (
+            "analyze",
+            generator.root_schema_for::<report::AnalyzeReport>().into(),
+        ),
+        (
+            "plan",
+            generator.root_schema_for::<report::PlanReport>().into(),
+        ),
+    ]
+}
+
 fn exit(result: Result<Verdict, Problem>) -> ExitCode {
     let code = match result {
         Ok(Verdict::Fine) => return ExitCode::SUCCESS,

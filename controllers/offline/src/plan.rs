@@ -179,7 +179,7 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
         retained: report::retained(outcome),
         left_out,
         decisions: outcome.decisions.iter().map(decision).collect(),
-        counts: outcome.counts(),
+        counts: outcome.counts().into(),
         stale_recipient_files: Vec::new(),
         diagnostics,
     })

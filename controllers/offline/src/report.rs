@@ -6,12 +6,13 @@ use anyhow::Result;
 use manifests::Outcome;
 use manifests::plan::{Counts, RetainedReason};
 use model::{Actor, FileTree, FolderPath, Layout, LayoutMode, Refusal, RefusalScope, ResourceId};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::explained::{ExplanationReport, FixReport, SupplierReport};
 
 /// The result of checking one folder.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct FolderReport {
     /// The folder, from the root.
     pub(super) path: String,
@@ -32,7 +33,7 @@ pub(super) struct FolderReport {
 }
 
 /// Which kustomization governs the new documents of a folder.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct LayoutReport {
     /// The value of `status.placement.mode`; absent if several roots make it ambiguous.
@@ -46,7 +47,7 @@ pub(super) struct LayoutReport {
 }
 
 /// The output of one kustomization.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct BuildReport {
     /// The folder of the kustomization, from the root.
@@ -56,7 +57,7 @@ pub(super) struct BuildReport {
 }
 
 /// One object of a build.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct BuiltReport {
     pub(super) kind: String,
     pub(super) namespace: Option<String>,
@@ -68,7 +69,7 @@ pub(super) struct BuiltReport {
 }
 
 /// One thing that is wrong with a folder.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub(super) struct Issue {
     /// What exactly is wrong.
     issue: &'static str,
@@ -92,7 +93,7 @@ pub(super) struct Issue {
 }
 
 /// One object that is not written.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct RefusalReport {
     code: &'static str,
     issue: Option<&'static str>,
@@ -109,7 +110,7 @@ pub(super) struct RefusalReport {
 }
 
 /// The identity of an object.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 pub(super) struct ObjectReport {
     pub(super) group: String,
     pub(super) resource: String,
@@ -118,7 +119,7 @@ pub(super) struct ObjectReport {
 }
 
 /// One file that changes.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct EditReport {
     pub(super) path: String,
     pub(super) action: &'static str,
@@ -126,7 +127,7 @@ pub(super) struct EditReport {
 }
 
 /// A document that stays although its object is gone, or keeps a field that an autoscaler has taken over.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct RetainedReport {
     pub(super) object: ObjectReport,
     pub(super) file: String,
@@ -136,7 +137,7 @@ pub(super) struct RetainedReport {
 }
 
 /// A field that an autoscaler has taken over.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct ScaledReport {
     name: String,
     manager: String,
@@ -145,7 +146,7 @@ pub(super) struct ScaledReport {
 }
 
 /// An object that is not mirrored at all.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct LeftOutReport {
     pub(super) object: Option<ObjectReport>,
     pub(super) kind: String,
@@ -154,7 +155,7 @@ pub(super) struct LeftOutReport {
 }
 
 /// What became of one object.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct DecisionReport {
     pub(super) object: ObjectReport,
     pub(super) decision: &'static str,
@@ -162,8 +163,42 @@ pub(super) struct DecisionReport {
     pub(super) placement: Option<&'static str>,
 }
 
+/// The number of objects per decision.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct CountsReport {
+    unchanged: usize,
+    edited: usize,
+    created: usize,
+    removed: usize,
+    retained: usize,
+    left_out: usize,
+    refused: usize,
+    encrypted: usize,
+    /// The first name of `encrypted`.
+    sealed: usize,
+    scaled: usize,
+}
+
+impl From<Counts> for CountsReport {
+    fn from(counts: Counts) -> Self {
+        Self {
+            unchanged: counts.unchanged,
+            edited: counts.edited,
+            created: counts.created,
+            removed: counts.removed,
+            retained: counts.retained,
+            left_out: counts.left_out,
+            refused: counts.refused,
+            encrypted: counts.encrypted,
+            sealed: counts.encrypted,
+            scaled: counts.scaled,
+        }
+    }
+}
+
 /// The report of `plan`.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PlanReport {
     pub(super) folder: FolderReport,
@@ -173,7 +208,7 @@ pub(super) struct PlanReport {
     pub(super) left_out: Vec<LeftOutReport>,
     pub(super) decisions: Vec<DecisionReport>,
     /// Object counts by outcome.
-    pub(super) counts: Counts,
+    pub(super) counts: CountsReport,
     /// Encrypted files that keep other recipients than their creation rule, or the target, names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) stale_recipient_files: Vec<String>,
@@ -181,7 +216,7 @@ pub(super) struct PlanReport {
 }
 
 /// The report of `analyze`.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AnalyzeReport {
     /// The folder that was asked about.

@@ -4,6 +4,7 @@ mod bundle;
 mod defaults;
 mod kinds;
 mod merge_keys;
+mod released_names;
 mod views;
 
 use std::collections::BTreeSet;
@@ -119,6 +120,10 @@ fn generated() -> Result<Vec<Generated>> {
     files.extend(bundle::files(&chart)?);
     files.extend(chart);
     files.extend(documents()?);
+    files.push(Generated {
+        path: released_names::PATH.to_owned(),
+        content: released_names::file()?,
+    });
     Ok(files)
 }
 

@@ -272,8 +272,7 @@ pub struct Scaled {
 }
 
 /// The number of objects per decision.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Objects that are already up to date.
     pub unchanged: usize,

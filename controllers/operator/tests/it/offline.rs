@@ -1277,7 +1277,10 @@ fn plan_counts_the_files_that_keep_a_removed_recipient() {
             secret,
         ))
     };
-    assert!(plan(&old).get("staleRecipientFiles").is_none());
+    let first = plan(&old);
+    assert!(first.get("staleRecipientFiles").is_none());
+    assert_eq!(first["counts"]["encrypted"], 1);
+    assert_eq!(first["counts"]["sealed"], 1);
     drop(fs::remove_file(dir.path().join("apps/.sops.yaml")));
     let report = plan(&new);
     assert_eq!(

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aggregation::Definition;
+use aggregation::{ApiGroup, Definition};
 use anyhow::{Context, Result, ensure};
 use board::DirectoryWriter;
 use preview::Previewer;
@@ -13,11 +13,16 @@ pub(super) const PATH: &str = "docs/reference/views.md";
 /// One YAML document for each kind.
 const EXAMPLES: &str = "tests/tasks/src/generate/views.yaml";
 
-pub(super) fn page() -> Result<String> {
+/// Returns the API group as the operator serves it.
+pub(super) fn group() -> ApiGroup {
     let planner = Arc::new(Previewer::new(Default::default()));
     let directory = DirectoryWriter::new();
     let (_, views) = Projector::new(directory.reader(), planner, Default::default);
-    let group = views::group(&views);
+    views::group(&views)
+}
+
+pub(super) fn page() -> Result<String> {
+    let group = group();
     let mut lines = vec![
         "<!-- Generated from apiserver/views by `cargo xtask generate`. -->".to_owned(),
         "# Views\n".to_owned(),
