@@ -250,6 +250,12 @@ fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provid
         }
     }
 
+    let mut restored = request("restored", &at_once("CommitEmpty"));
+    restored["metadata"]["annotations"] = first["metadata"]["annotations"].clone();
+    bob.create(&restored, &["create"]);
+    let restored = bob.expect("restored", "False FinalizeFailed");
+    assert!(condition(&restored, "Ready").contains("restored"));
+
     alice.expect("no-target", "False GitTargetNotFound");
     assert_eq!(
         alice.expect("unaudited", "True AuthorUnresolved")["status"]["commit"],
@@ -283,11 +289,6 @@ fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provid
     );
 
     assert!(first["metadata"]["annotations"][DELETE_AFTER].is_string());
-    let mut restored = request("restored", &at_once("CommitEmpty"));
-    restored["metadata"]["annotations"] = first["metadata"]["annotations"].clone();
-    bob.create(&restored, &["create"]);
-    let restored = bob.expect("restored", "False FinalizeFailed");
-    assert!(condition(&restored, "Ready").contains("restored"));
     for (name, change) in [("first", "-"), ("next", "=2001-01-01T00:00:00Z")] {
         let change = format!("{DELETE_AFTER}{change}");
         bob.0
