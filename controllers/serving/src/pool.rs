@@ -94,7 +94,7 @@ impl Pool {
             Ok((id, ())) => id,
             Err(error) => {
                 if error.is_panic() {
-                    tracing::error!(server = self.server, %error, "a connection's task panicked");
+                    tracing::error!(server = self.server, "a connection's task panicked");
                 }
                 error.id()
             }

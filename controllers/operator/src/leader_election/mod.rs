@@ -151,7 +151,7 @@ impl Election {
         match self.task.join_next().await {
             None | Some(Ok(Ok(()))) => std::future::pending().await,
             Some(Ok(Err(error))) => error,
-            Some(Err(error)) => anyhow!(error).context("leader election failed"),
+            Some(Err(_)) => anyhow!("leader election panicked"),
         }
     }
 

@@ -93,7 +93,7 @@ impl Attribution {
         match self.tasks.join_next().await {
             None => std::future::pending().await,
             Some(Ok(())) => anyhow!("the audit listener or the fact follower ended unexpectedly"),
-            Some(Err(error)) => anyhow!(error).context("author attribution failed"),
+            Some(Err(_)) => anyhow!("author attribution panicked"),
         }
     }
 

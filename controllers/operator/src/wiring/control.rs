@@ -141,15 +141,15 @@ impl Control {
         tokio::select! {
             Some(ended) = self.reconcilers.join_next() => match ended {
                 Ok(()) => anyhow!("the reconcilers exited unexpectedly"),
-                Err(error) => anyhow!(error).context("the reconcilers panicked"),
+                Err(_) => anyhow!("the reconcilers panicked"),
             },
             Some(ended) = self.receiver.join_next() => match ended {
                 Ok(()) => anyhow!("the push receiver exited unexpectedly"),
-                Err(error) => anyhow!(error).context("the push receiver panicked"),
+                Err(_) => anyhow!("the push receiver panicked"),
             },
             Some(ended) = self.fleet.join_next() => match ended {
                 Ok(()) => anyhow!("the fleet supervisor exited unexpectedly"),
-                Err(error) => anyhow!(error).context("the fleet supervisor panicked"),
+                Err(_) => anyhow!("the fleet supervisor panicked"),
             },
         }
     }

@@ -238,7 +238,7 @@ impl ExtensionApi {
         match self.tasks.join_next().await {
             None => std::future::pending().await,
             Some(Ok(())) => anyhow!("an extension API task exited unexpectedly"),
-            Some(Err(error)) => anyhow!(error).context("an extension API task panicked"),
+            Some(Err(_)) => anyhow!("an extension API task panicked"),
         }
     }
 
