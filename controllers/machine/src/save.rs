@@ -127,19 +127,23 @@ pub(crate) const SUSPENDED: &str =
 impl SaveWrite {
     /// Records what a cycle refused of the write.
     pub fn note_refusals(&mut self, cycle: &CycleOutcome) {
+        // The object is written without the annotation, and the target reports that.
+        let is_unwritten = |it: &&Refusal| it.code != model::RefusalCode::SecretInAnnotation;
         let decided = cycle.drafts.iter().find(|draft| draft.id == self.write);
         let failure = match decided.map(|draft| &draft.result) {
             Some(DraftResult::Suspended) => Some(SUSPENDED.to_owned()),
             Some(DraftResult::FolderRefused(issues)) => describe_refusals(issues),
             Some(DraftResult::Classified(verdict)) => {
                 let left_out = verdict.left_out.as_ref();
-                describe_refusals(verdict.refused.values()).or_else(|| {
+                describe_refusals(verdict.refused.values().filter(is_unwritten)).or_else(|| {
                     left_out.map(|(object, why)| format!("{object} was not written: {why}"))
                 })
             }
             None => {
                 let replay = cycle.replayed.iter().find(|replay| replay.id == self.write);
-                replay.and_then(|replay| describe_refusals(&replay.refusals))
+                replay.and_then(|replay| {
+                    describe_refusals(replay.refusals.iter().filter(is_unwritten))
+                })
             }
         };
         self.failure = self.failure.take().or(failure);

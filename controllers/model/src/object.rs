@@ -342,9 +342,21 @@ impl DesiredObject {
         // It may have been stored before its type was sensitive, or by a release that kept such annotations.
         let mut value = self.value();
         let revealing = crate::sanitize::copies::take_out(&self.served, &mut value);
-        if !revealing.is_empty() {
-            self.revealing_annotations.extend(revealing);
-            self.content = text_of(&value);
+        self.note_revealing(revealing, &value);
+    }
+
+    /// Takes out the named annotations, which repeated a sensitive value earlier.
+    pub fn omit_annotations(&mut self, keys: &[&str]) {
+        let mut value = self.value();
+        let revealing = crate::sanitize::copies::take_out_named(&mut value, keys);
+        self.note_revealing(revealing, &value);
+    }
+
+    fn note_revealing(&mut self, keys: Vec<String>, rest: &Map<String, Value>) {
+        if !keys.is_empty() {
+            self.revealing_annotations.extend(keys);
+            self.revealing_annotations.sort();
+            self.content = text_of(rest);
             *self = self.clone().finish();
         }
     }

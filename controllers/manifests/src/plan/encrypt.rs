@@ -69,6 +69,8 @@ pub(super) struct Held<'a> {
     /// The document as parsed without decrypting it.
     pub(super) value: &'a Value,
     pub(super) has_namespace: bool,
+    /// Whether it is inside the folder. One of an outside base is only compared.
+    pub(super) is_writable: bool,
     /// Whether the namespace goes when the document is written for another reason.
     pub(super) loses_namespace: bool,
     /// Whether tokens that match the live value stay.
@@ -143,7 +145,14 @@ impl EncryptionContext<'_> {
         if held.keeps_tokens {
             keep_tokens(held.value, &mut closed);
         }
-        let closed = spelled(closed, held.has_namespace);
+        let content = |value| {
+            let mut content = spelled(value, held.has_namespace);
+            if held.is_writable {
+                super::annotations::list_omitted(&mut content, object);
+            }
+            content
+        };
+        let closed = content(closed);
         let key = self.encryption.fingerprint_key.as_ref();
         let occupant = key.map(|key| document.fingerprint_match(id, &closed, key));
         if occupant == Some(FingerprintMatch::Unchanged) {
@@ -163,7 +172,7 @@ impl EncryptionContext<'_> {
                 if held.keeps_tokens {
                     keep_tokens(&before, &mut after);
                 }
-                let after = Value::Object(spelled(after, held.has_namespace));
+                let after = Value::Object(content(after));
                 if yaml::same(&before, &after) {
                     open.check_rule(id).map_err(EncryptError::from)?;
                     return Ok(edited_token.map_or(Encrypted::Unchanged, Encrypted::Diverged));

@@ -7,11 +7,11 @@ use base64::prelude::BASE64_STANDARD;
 use model::{DesiredObject, FileTree, Location, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
-use super::desired_changes::{DesiredChange, DesiredChanges};
+use super::annotations;
 use super::edits::Addition;
 use super::encrypt::{self, Encrypted, Held};
 use super::omission::Omission;
-use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, FileEdit, Outcome};
+use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, FileEdit};
 use super::planner::{Planner, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
@@ -50,6 +50,7 @@ impl Planner<'_, '_> {
                 .as_ref()
                 .and_then(|(open, at)| Some((at, open.text.as_deref()?))),
             has_namespace: document.has_namespace(),
+            is_writable: true,
             loses_namespace: self.policy.serialize_namespace == Some(false),
             defaults: &self.policy.defaults,
         };
@@ -197,6 +198,7 @@ impl Planner<'_, '_> {
             text,
             value,
             has_namespace: value.pointer("/metadata/namespace").is_some(),
+            is_writable: false,
             loses_namespace: false,
             keeps_tokens: self.policy.keeps_tokens_of(value),
             is_substituted: self.policy.sharing.is_some() && self.policy.is_substituted(),
@@ -227,6 +229,7 @@ impl Planner<'_, '_> {
             let held = &*open.value(plain);
             sensitive::inherit_metadata(&mut value, held, object, &self.policy.defaults);
         }
+        annotations::list_omitted(&mut value, object);
         let config = self.nearest_config(path)?;
         let Some(encryption_context) = &mut self.encryption_context else {
             return Ok(Some(refuse::sensitive(id, None)));
@@ -313,25 +316,6 @@ impl Planner<'_, '_> {
             content: FileContent::Plain(text.into_bytes()),
             held_secret: false,
         }))
-    }
-}
-
-/// Adds a refusal for each mirrored object that has annotations which are not written because they repeat a value.
-pub(super) fn report_annotations(outcome: &mut Outcome, changes: &DesiredChanges) {
-    for one in &outcome.decisions {
-        if let Some(DesiredChange::Upsert(object)) = changes.get(&one.id)
-            && !object.revealing_annotations().is_empty()
-            && !matches!(
-                one.decision,
-                Decision::Refused(_) | Decision::LeftOut { .. }
-            )
-        {
-            let refusal = || refuse::revealing_annotations(object);
-            outcome
-                .partly_refused
-                .entry(one.id.clone())
-                .or_insert_with(refusal);
-        }
     }
 }
 

@@ -6,7 +6,7 @@
 //!
 //! Reading order: [`Intent`] and [`Policy`] are the input, [`Outcome`] the output. `desired_changes` reduces intents to
 //! one change per object, and `generations` matches hashed names. `planner` turns the changes into work on files, using
-//! `encrypted` and `erased` (sensitive objects), `place` (new documents), `built` (built objects), `absent` (those
+//! `encrypted`, `annotations` and `erased` (sensitive objects), `place` (new documents), `built` (built objects), `absent` (those
 //! without a document), `substitution` (tokens) and `omission` (objects that are left out). `wanted` computes a
 //! document's desired content (with `settle`, `defaults`, `dependent` and `equivalent`), `edits` produces the text and
 //! `check` verifies it. `structure` updates kustomizations and rebuilds, with `compare` and `readers` (builds outside
@@ -15,6 +15,7 @@
 //! takes from elsewhere, and `placeholder` keeps its directories in place.
 
 mod absent;
+mod annotations;
 mod applied;
 mod bootstrap;
 mod built;
@@ -129,6 +130,7 @@ pub fn plan(
             if is_planned {
                 desired_changes::add_swept(&mut desired_changes, intents, folder);
                 generations = generations::resolve(&mut desired_changes, intents, folder, policy);
+                annotations::omit_listed(&mut desired_changes, folder, tree)?;
             }
             if policy.sharing.is_some() {
                 let rendered = RenderedFolder::of(folder, tree, policy);
@@ -156,7 +158,7 @@ pub fn plan(
     }
     generations.complete(&mut outcome);
     supplied.complete(&mut outcome, mode);
-    encrypted::report_annotations(&mut outcome, &desired_changes);
+    annotations::report(&mut outcome, &desired_changes);
     Ok(outcome)
 }
 

@@ -184,9 +184,9 @@ pub(crate) fn revealing_annotations(object: &DesiredObject) -> Refusal {
         at: None,
         actor: Actor::Author,
         message: format!(
-            "{id} is written without the annotation {keys}, which would show a value of the object unencrypted"
+            "{id} is written without the annotation {keys}, which has or had a value of the object and would show it unencrypted"
         ),
-        remedy: "remove the annotation or the value in it; if the document in Git already has it, remove it there and rotate the value".to_owned(),
+        remedy: "remove the annotation, and once that is committed add it again without the value; if the document in Git already has it, remove it there and rotate the value".to_owned(),
     }
 }
 

@@ -14,7 +14,9 @@ const MAX_LENGTH: usize = 128;
 /// How many layers of escaping and base64 are undone.
 const MAX_LAYERS: usize = 3;
 /// Holds the command line of `kubectl --record`. Its values may be short, or those of an earlier state.
-const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
+pub const CHANGE_CAUSE_ANNOTATION: &str = "kubernetes.io/change-cause";
+/// In a document, lists the annotations that were taken out, with commas between them.
+pub const OMITTED_ANNOTATION: &str = "configbutler.ai/omitted-annotations";
 
 /// Decodes base64 that was cut anywhere.
 const LENIENT: GeneralPurpose = GeneralPurpose::new(
@@ -75,7 +77,7 @@ impl SensitiveValues {
 
     /// Returns whether an annotation contains one of the values, or is known to hold such values.
     fn are_in_annotation(&self, key: &str, value: &Value) -> bool {
-        key == CHANGE_CAUSE
+        key == CHANGE_CAUSE_ANNOTATION
             || self.are_in(key)
             || value.as_str().is_some_and(|text| self.are_in(text))
     }
@@ -159,6 +161,19 @@ pub(crate) fn take_out(served: &ServedType, object: &mut Map<String, Value>) -> 
         }
         is_copy
     });
+    keys
+}
+
+/// Removes the named annotations, and returns the keys of those that the object had.
+pub(crate) fn take_out_named(object: &mut Map<String, Value>, names: &[&str]) -> Vec<String> {
+    let mut keys = Vec::new();
+    if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
+        super::metadata::strip(metadata, "annotations", |key, _| {
+            let is_named = names.contains(&key);
+            keys.extend(is_named.then(|| key.to_owned()));
+            is_named
+        });
+    }
     keys
 }
 

@@ -48,6 +48,7 @@ const ANNOTATION_KEYS: &[&str] = &[
     "kustomize.toolkit.fluxcd.io/checksum",
     "reconcile.fluxcd.io/requestedAt",
     crate::applier::HELD_BY_ANNOTATION,
+    super::OMITTED_ANNOTATION,
     "argocd.argoproj.io/refresh",
     "argocd.argoproj.io/tracking-id",
     "argocd.argoproj.io/installation-id",

@@ -24,6 +24,7 @@ use crate::object::{DesiredObject, LeftOut, LiveObject, ObjectDigest, text_of};
 use crate::resource::ResourceId;
 
 pub use allocated::is_aggregated_role;
+pub use copies::{CHANGE_CAUSE_ANNOTATION, OMITTED_ANNOTATION};
 pub use generated::{has_generated_objects, left_out_by_wildcard};
 pub use metadata::{SERVER_OWNED_METADATA, is_bookkeeping_annotation, is_bookkeeping_label};
 

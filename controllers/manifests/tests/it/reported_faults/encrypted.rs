@@ -54,7 +54,7 @@ fn a_template_that_bundles_secrets_is_refused_with_its_text() {
 }
 
 #[test]
-fn an_annotation_that_repeats_a_value_is_left_out_and_reported() {
+fn an_annotation_that_repeats_a_value_is_left_out_and_reported_until_it_is_removed() {
     let annotated = |note: &str| {
         let annotations = format!("metadata:\n  annotations: {{note: {note}, team: red}}\n");
         login().replace("metadata:\n", &annotations)
@@ -75,6 +75,18 @@ fn an_annotation_that_repeats_a_value_is_left_out_and_reported() {
             "{text}"
         );
         assert_eq!(text.contains("note: harmless"), keeps_note, "{text}");
+        let rotated = secret("login", &[("password", "another-one")]).replace(
+            "metadata:\n",
+            &format!("metadata:\n  annotations: {{note: {}}}\n", PLAIN[0]),
+        );
+        for writes in [true, false] {
+            let outcome = bed.apply(&[bed.upsert(&rotated)]);
+            assert_eq!(outcome.edits.is_empty(), !writes);
+            assert_eq!(outcome.refusals().count(), 1);
+            assert!(!bed.text(LOGIN).contains(PLAIN[0]));
+        }
+        bed.mirror(&login());
+        assert!(!bed.text(LOGIN).contains("annotations"));
         bed.mirror(&annotated("fixed"));
         assert!(bed.text(LOGIN).contains("note: fixed"));
     }
