@@ -1,59 +1,83 @@
 //! Finds the references that secret injectors replace with a value.
 
 use std::ops::Range;
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use regex::Regex;
 use serde_json::Value;
 
-/// The syntax of each injector. An image `vault:1.15` or an address `vault:8200` must not match.
-const SYNTAXES: [&str; 7] = [
-    // Bank-Vaults: the whole value is a path and a key, a transit ciphertext, or the login token.
-    r"^(>>)?(vault|bao):([^\s#]*/[^\s#]*#.+|v\d+:[A-Za-z0-9+/=]{24,}|login)$",
+/// The syntaxes that are replaced in the object, while it is rendered or admitted.
+const RENDERED: [&str; 4] = [
     // Argo CD Vault Plugin and Argo CD Vault Replacer.
     r"<path:[^<>#\n]+#[^<>\n]+>",
     r"<(secret|vault):[^<>~\n]+~[^<>\n]+>",
     // vals, as used by Helmfile and helm-secrets.
     r#"\b(secret)?ref\+[a-z0-9]+://[^\s+"']+\+?"#,
-    // 1Password, Berglas and Google Secret Manager.
-    r"^(op|berglas|sm)://[^/\n]+/.+$",
-    r"\{\{\s*op://[^{}\n]+\}\}",
+    // 1Password.
+    r"^op://[^/\n]+/.+$|\{\{\s*op://[^{}\n]+\}\}",
+];
+/// The syntaxes that stay in a workload, whose containers resolve them as they start. An image `vault:1.15` or an
+/// address `vault:8200` must not match.
+const RESOLVED_AT_START: [&str; 4] = [
+    // Bank-Vaults: the whole value is a path and a key, a transit ciphertext, or the login token. Or it has one inline.
+    r"^(>>)?(vault|bao):([^\s#]*/[^\s#]*#.+|v\d+:[A-Za-z0-9+/=]{24,}|login)$",
+    r"\$\{(>>)?(vault|bao):([^{}\n]|\{[^{}\n]*\})+\}",
+    // Berglas and Google Secret Manager.
+    r"^(berglas|sm)://[^/\n]+/.+$",
     // Akeyless and Azure Key Vault to Kubernetes.
     r"^akeyless:\S*/\S+$|^[\w.-]+@azurekeyvault(\?\S+)?$",
+];
+const WORKLOADS: [&str; 6] = [
+    "Deployment",
+    "StatefulSet",
+    "DaemonSet",
+    "ReplicaSet",
+    "Job",
+    "CronJob",
 ];
 /// With this annotation, Argo CD Vault Plugin also replaces a bare `<key>`.
 const PATH_ANNOTATION: &str = "avp.kubernetes.io/path";
 /// The lengths of a text that may be a reference in base64, as under a Secret's `data`.
 const ENCODED_LENGTHS: Range<usize> = 8..2048;
 
-static ANYWHERE: LazyLock<Regex> = LazyLock::new(|| compile(""));
-static WITH_KEYS: LazyLock<Regex> = LazyLock::new(|| compile(r"|<[\w.-]+( *\|[^<>\n]+)?>"));
+const BARE_KEY: &str = r"<[\w.-]+( *\|[^<>\n]+)?>";
 
-#[expect(clippy::expect_used, reason = "the patterns are constants")]
-fn compile(more: &str) -> Regex {
-    Regex::new(&(SYNTAXES.join("|") + more)).expect("a valid pattern")
-}
+/// The pattern for each value of [`References`], compiled on first use.
+static PATTERNS: [OnceLock<Regex>; 4] = [const { OnceLock::new() }; 4];
 
 /// Which references a document can have.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct References {
     has_bare_keys: bool,
+    is_workload: bool,
 }
 
 impl References {
     pub(super) fn of(document: &Value) -> Self {
         let has_bare_keys = !document["metadata"]["annotations"][PATH_ANNOTATION].is_null();
-        Self { has_bare_keys }
+        let is_workload = WORKLOADS.iter().any(|kind| document["kind"] == *kind);
+        Self {
+            has_bare_keys,
+            is_workload,
+        }
+    }
+
+    #[expect(clippy::expect_used, reason = "the patterns are constants")]
+    fn pattern(self) -> &'static Regex {
+        let at = usize::from(self.has_bare_keys) * 2 + usize::from(self.is_workload);
+        PATTERNS[at].get_or_init(|| {
+            let mut syntaxes = RENDERED.to_vec();
+            syntaxes.extend(RESOLVED_AT_START.iter().filter(|_| !self.is_workload));
+            syntaxes.extend(self.has_bare_keys.then_some(BARE_KEY));
+            Regex::new(&syntaxes.join("|")).expect("a valid pattern")
+        })
     }
 
     /// Returns the references in a text, in order. A text that has one in base64 is a reference as a whole.
     pub(super) fn positions(self, text: &str) -> Vec<Range<usize>> {
-        let pattern = match self.has_bare_keys {
-            true => &*WITH_KEYS,
-            false => &*ANYWHERE,
-        };
+        let pattern = self.pattern();
         let decoded = ENCODED_LENGTHS
             .contains(&text.len())
             .then(|| String::from_utf8(BASE64_STANDARD.decode(text).ok()?).ok());
@@ -81,6 +105,7 @@ mod tests {
             "vault:kv/data/mail#password",
             ">>vault:database/creds/app#${.username}#2",
             "bao:secret/data/a#b",
+            "${>>vault:database/creds/app#${.username}}",
             "vault:v1:c29tZSBlbmNyeXB0ZWQgYnl0ZXM=",
             "<path:kv/data/chat#password | base64encode>",
             "<secret:/kv/data/chat~password>",

@@ -19,8 +19,10 @@ pub(crate) struct Divergence<'a> {
     pub(crate) live: Option<&'a Value>,
     /// The outermost ancestor field that the live object lacks, if it has no value.
     pub(crate) missing: Option<FieldPath>,
-    /// Whether the token is a reference to a secret, and no `${…}` is lost with it.
+    /// Whether a reference to a secret is lost.
     pub(crate) is_reference: bool,
+    /// Whether a `${…}` is lost.
+    pub(crate) is_variable: bool,
 }
 
 /// Returns the tokens of a document that the live object does not hold literally, in the order of the fields.
@@ -50,7 +52,8 @@ fn compare<'a>(
                     held,
                     live,
                     missing,
-                    is_reference: !loses_variable(text, live_text),
+                    is_reference: loses_reference(references, text, live_text),
+                    is_variable: loses_variable(text, live_text),
                 });
             }
         }
@@ -78,6 +81,7 @@ fn compare<'a>(
                         live,
                         missing,
                         is_reference: false,
+                        is_variable: true,
                     });
                 } else {
                     compare(references, (held, live), way, missing, found);
@@ -88,11 +92,14 @@ fn compare<'a>(
     }
 }
 
-/// Whether the live text lacks a token of the document's. One reference may replace another: many injectors leave the
-/// reference in the object, where users edit it.
+/// Whether the live text lacks a token of the document's.
 pub(super) fn loses_token(references: References, held: &str, live: &str) -> bool {
-    let count = |text| references.positions(text).len();
-    held != live && (loses_variable(held, live) || count(held) > count(live))
+    held != live && (loses_variable(held, live) || loses_reference(references, held, live))
+}
+
+/// One reference may replace another: many injectors leave the reference in the object, where users edit it.
+fn loses_reference(references: References, held: &str, live: &str) -> bool {
+    references.positions(held).len() > references.positions(live).len()
 }
 
 /// Whether a `${…}` occurs less often in the live text than in the document's.
@@ -234,6 +241,20 @@ mod tests {
             fields(of("<path:a#u>:<path:a#p>"), of("<path:a#u>:heron")),
             ["a"]
         );
+    }
+
+    #[test]
+    fn a_reference_is_noticed_beside_or_inside_a_variable() {
+        for held in ["<path:a#p>@${HOST}", "db://${vault:kv/db#pw}@db"] {
+            assert!(has_reference(&json!({"a": held}), &json!({"a": "heron"})));
+        }
+    }
+
+    #[test]
+    fn a_reference_that_a_container_resolves_is_plain_text_in_a_workload() {
+        let of = |text: &str| json!({"kind": "Deployment", "a": text});
+        assert_eq!(fields(of("vault:kv/mail#password"), of("off")), [""; 0]);
+        assert_eq!(fields(of("<path:kv/mail#password>"), of("off")), ["a"]);
     }
 
     #[test]

@@ -112,7 +112,7 @@ pub(super) fn added_token(held: &Value, wanted: &Value) -> Option<FieldPath> {
     let held = if is_exempt(held) { &Value::Null } else { held };
     let token = divergences(wanted, held)
         .into_iter()
-        .find(|it| !it.is_reference);
+        .find(|it| it.is_variable);
     // An opening that is no token, as in `${{ github.ref }}`, fails the whole build.
     token
         .map(|it| it.field)
