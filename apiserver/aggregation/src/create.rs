@@ -36,7 +36,12 @@ pub async fn create(
     let content_type = content_type.map_or("", |value| value.to_str().unwrap_or("?"));
     let media_type = content_type.split(';').next().unwrap_or_default().trim();
     let permits = resource.reserve().await?;
-    let (mut body, mut findings) = decode(media_type, request.body)?;
+    let (media_type, text) = (media_type.to_owned(), request.body.to_vec());
+    // The task holds the permits, because it runs on when the client leaves.
+    let decoding = tokio::task::spawn_blocking(move || (decode(&media_type, &text), permits));
+    let (decoded, permits) =
+        (decoding.await).map_err(|_| Status::internal("the request body could not be read"))?;
+    let (mut body, mut findings) = decoded?;
     expect(
         "apiVersion",
         body.remove("apiVersion"),

@@ -1,6 +1,6 @@
 //! Parses a request body within limits, so that a small body cannot take much memory.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 
 use libyaml_safer::{EventData, Parser};
@@ -15,6 +15,10 @@ use crate::validate::{Findings, joined};
 const MAX_NODES: usize = 100_000;
 /// The deepest nesting that the parsers accept.
 const MAX_DEPTH: usize = 128;
+/// The most bytes that indent the object when it is written as YAML.
+const MAX_INDENTATION: usize = 8 << 20;
+/// The parser compares each `%TAG` directive with all earlier ones before it reports any.
+const MAX_TAG_MENTIONS: usize = 1000;
 
 /// Parses a JSON or YAML object, and notes the fields that occur twice.
 pub(crate) fn decode(
@@ -24,6 +28,7 @@ pub(crate) fn decode(
     let mut scan = Scan::default();
     let root = Node {
         path: "",
+        depth: 0,
         scan: &mut scan,
     };
     let parsed = match media_type {
@@ -32,8 +37,9 @@ pub(crate) fn decode(
             .and_then(|()| serde_json::from_slice(body))
             .map_err(|error| error.to_string()),
         "application/yaml" => {
+            let text = str::from_utf8(body).map_err(|error| unreadable(&error))?;
             // The parser panics on some malformed input.
-            std::panic::catch_unwind(|| count_events(body))
+            std::panic::catch_unwind(|| count_events(text))
                 .unwrap_or_else(|_| Err(unreadable(&"it is not valid YAML")))?;
             root.deserialize(serde_yaml::Deserializer::from_slice(body))
                 .and_then(|()| serde_yaml::from_slice(body))
@@ -50,8 +56,8 @@ pub(crate) fn decode(
 
 fn too_large() -> Status {
     Status::too_large(format!(
-        "the request body has more than {MAX_NODES} keys and values, or more than {MAX_BODY} bytes of text once its \
-         aliases are expanded; submit a smaller object"
+        "the request body has more than {MAX_NODES} keys and values, more than {MAX_BODY} bytes of text once its \
+         aliases are expanded, or more than {MAX_INDENTATION} bytes of indentation as YAML; submit a smaller object"
     ))
 }
 
@@ -60,29 +66,43 @@ fn unreadable(error: &dyn fmt::Display) -> Status {
 }
 
 /// Streams through YAML first, because `serde_yaml` holds all events of a document before it shows any.
-fn count_events(body: &[u8]) -> Result<(), Status> {
+fn count_events(body: &str) -> Result<(), Status> {
+    let has_tags = || unreadable(&"%TAG directives are not supported");
+    if body.matches("%TAG").count() > MAX_TAG_MENTIONS {
+        return Err(has_tags());
+    }
     let mut parser = Parser::new();
-    parser.set_input(body);
-    let (mut nodes, mut depth) = (0, 0_usize);
+    parser.set_input(body.as_bytes());
+    let (mut nodes, mut bytes) = (0, 0);
+    // The anchor of each open collection with the bytes before it, and the bytes that each anchor stands for.
+    let (mut open, mut anchors) = (Vec::new(), HashMap::new());
     for event in parser {
         match event.map_err(|error| unreadable(&error))?.data {
             // A directive's prefix is copied into every tag that uses it.
             EventData::DocumentStart { tag_directives, .. } if !tag_directives.is_empty() => {
-                return Err(unreadable(&"%TAG directives are not supported"));
+                return Err(has_tags());
             }
-            EventData::SequenceStart { .. } | EventData::MappingStart { .. } => depth += 1,
+            EventData::SequenceStart { anchor, .. } | EventData::MappingStart { anchor, .. } => {
+                open.push((anchor, bytes));
+            }
             EventData::SequenceEnd | EventData::MappingEnd => {
-                depth = depth.saturating_sub(1);
+                if let Some((Some(anchor), before)) = open.pop() {
+                    anchors.insert(anchor, bytes - before);
+                }
                 continue;
             }
-            EventData::Scalar { .. } | EventData::Alias { .. } => {}
+            EventData::Scalar { anchor, value, .. } => {
+                bytes += value.len();
+                anchors.extend(anchor.map(|anchor| (anchor, value.len())));
+            }
+            EventData::Alias { anchor } => bytes += anchors.get(&anchor).unwrap_or(&0),
             _ => continue,
         }
         nodes += 1;
-        if nodes > MAX_NODES {
+        if nodes > MAX_NODES || bytes > MAX_BODY {
             return Err(too_large());
         }
-        if depth > MAX_DEPTH {
+        if open.len() > MAX_DEPTH {
             let problem = format!("it is nested more than {MAX_DEPTH} levels deep");
             return Err(unreadable(&problem));
         }
@@ -95,17 +115,19 @@ fn count_events(body: &[u8]) -> Result<(), Status> {
 struct Scan {
     nodes: usize,
     bytes: usize,
+    indentation: usize,
     findings: Findings,
 }
 
 impl Scan {
     fn is_exhausted(&self) -> bool {
-        self.nodes > MAX_NODES || self.bytes > MAX_BODY
+        self.nodes > MAX_NODES || self.bytes > MAX_BODY || self.indentation > MAX_INDENTATION
     }
 
-    fn count<E: Error>(&mut self, bytes: usize) -> Result<(), E> {
+    fn count<E: Error>(&mut self, text: &str, depth: usize) -> Result<(), E> {
         self.nodes += 1;
-        self.bytes += bytes;
+        self.bytes += text.len();
+        self.indentation += 2 * depth * text.split('\n').count();
         match self.is_exhausted() {
             true => Err(E::custom("too large")),
             false => Ok(()),
@@ -115,6 +137,7 @@ impl Scan {
 
 struct Node<'a> {
     path: &'a str,
+    depth: usize,
     scan: &'a mut Scan,
 }
 
@@ -128,7 +151,7 @@ impl<'de> DeserializeSeed<'de> for Node<'_> {
 
 macro_rules! count_scalars {
     ($($method:ident($($scalar:ty)?)),+) => {
-        $(fn $method<E: Error>(self $(, _: $scalar)?) -> Result<(), E> { self.scan.count(0) })+
+        $(fn $method<E: Error>(self $(, _: $scalar)?) -> Result<(), E> { self.scan.count("", self.depth) })+
     };
 }
 
@@ -148,27 +171,34 @@ impl<'de> Visitor<'de> for Node<'_> {
     );
 
     fn visit_str<E: Error>(self, text: &str) -> Result<(), E> {
-        self.scan.count(text.len())
+        self.scan.count(text, self.depth)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        let Self { path, scan } = self;
-        scan.count(0)?;
-        while items.next_element_seed(Node { path, scan })?.is_some() {}
+        let (path, depth, scan) = (self.path, self.depth + 1, self.scan);
+        scan.count("", 0)?;
+        while items
+            .next_element_seed(Node { path, depth, scan })?
+            .is_some()
+        {}
         Ok(())
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
-        let scan = self.scan;
-        scan.count(0)?;
+        let (depth, scan) = (self.depth + 1, self.scan);
+        scan.count("", 0)?;
         let mut seen = HashSet::new();
         while let Some(name) = fields.next_key::<String>()? {
-            scan.count(name.len())?;
+            scan.count(&name, depth)?;
             let path = joined(self.path, &name);
             if !seen.insert(name) {
                 scan.findings.ignore(format!("duplicate field {path:?}"));
             }
-            fields.next_value_seed(Node { path: &path, scan })?;
+            fields.next_value_seed(Node {
+                path: &path,
+                depth,
+                scan,
+            })?;
         }
         Ok(())
     }
@@ -194,6 +224,19 @@ mod tests {
     }
 
     #[test]
+    fn each_line_counts_with_its_indentation() {
+        let lines = "\\n".repeat(100_000);
+        let nested = |depth| {
+            format!(
+                "{}\"{lines}\"{}",
+                "{\"a\":".repeat(depth),
+                "}".repeat(depth)
+            )
+        };
+        assert_eq!([4, 60].map(|depth| code("", &nested(depth))), [201, 413]);
+    }
+
+    #[test]
     fn an_alias_counts_as_what_it_stands_for() {
         let repeated = |value: &str, times: usize| {
             let body = format!("a: &a {value}\nb: [{}0]\n", "*a,".repeat(times));
@@ -204,6 +247,7 @@ mod tests {
         assert_eq!(repeated(&text, 1500), 413);
         assert_eq!(repeated(&format!("\n  ? {text}\n  : 0"), 1500), 413);
         assert_eq!(repeated(&list, 1500), 413);
+        assert_eq!(repeated(&format!("[0.{}]", "1".repeat(9999)), 1500), 413);
         assert_eq!(
             code("application/yaml", "%TAG !a! long\n---\na: !a!b c"),
             400

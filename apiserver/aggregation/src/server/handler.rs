@@ -94,12 +94,17 @@ impl ApiServer {
         let options = answer::check(&self.group, route, request)?;
         let attributes = self.attributes(head, route, &options);
         let _permit = self.admit(&user, route)?;
+        let is_post = head.method == Method::POST;
+        if is_post {
+            // Before the body, also on a standby: a caller without rights must not hold one of the few permits.
+            self.authorize(&user, &attributes).await?;
+        }
         let submit = || {
             self.submitted
                 .try_acquire(user.flow())
                 .ok_or_else(Status::too_many_requests)
         };
-        let _submitted = (head.method == Method::POST).then(submit).transpose()?;
+        let _submitted = is_post.then(submit).transpose()?;
         let mut body = RequestBody::new(&head.method, body);
         // Every replica serves the static documents.
         if matches!(route, Route::Collection { .. } | Route::Object { .. }) {
@@ -116,7 +121,9 @@ impl ApiServer {
                 return Ok(response);
             }
         }
-        self.authorize(&user, &attributes).await?;
+        if !is_post {
+            self.authorize(&user, &attributes).await?;
+        }
         let access = Arc::clone(&self.access);
         let caller = Caller { user, access };
         if let Route::Collection {

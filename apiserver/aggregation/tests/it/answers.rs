@@ -46,7 +46,8 @@ fn send(method: &Method, target: &str, sent: &[(&str, &str)]) -> Response<Bytes>
                 &caller,
                 now(),
             );
-            futures::executor::block_on(answer)
+            let runtime = tokio::runtime::Builder::new_current_thread().build();
+            runtime.unwrap().block_on(answer)
         })
         .unwrap_or_else(|status| rejection(&status, false))
 }
