@@ -378,7 +378,9 @@ impl<'a> Event<'a> {
             return Ok(Action::Create);
         }
         let required = self.request.get("metadata").get("resourceVersion").string();
-        if !matches!(required.as_str(), "" | "0") && !response.resource_version.is_empty() {
+        // The API server reads it as a number.
+        let required = required.trim_start_matches('0');
+        if !required.is_empty() && !response.resource_version.is_empty() {
             return if required == response.resource_version {
                 Err(Dropped::Unchanged)
             } else {

@@ -6,7 +6,7 @@
 
 use crate::fact::{Action, Fact, Micros, SECOND, whole_second};
 use crate::labels::selects;
-use crate::query::{Observed, Query};
+use crate::query::{Manager, Observed, Query};
 
 /// Allowance for clock skew and watch latency where the API server's clock is compared with ours.
 const TOLERANCE: Micros = SECOND;
@@ -91,7 +91,7 @@ pub(crate) fn weigh<'a>(query: &Query, facts: &[&'a Fact], window: Micros) -> Ev
         }
         return if is_likely(query, first) {
             Evidence::Found(first, tier(first), Strength::Likely)
-        } else if not_later(query, first) && !was_just_applied(query) {
+        } else if not_later(query, first) && !has_unaudited_write(query, facts) {
             Evidence::Found(first, tier(first), Strength::Weak)
         } else {
             Evidence::Absent
@@ -117,14 +117,28 @@ fn not_later(query: &Query, fact: &Fact) -> bool {
     fact.started_at <= query.seen_at.saturating_add(TOLERANCE)
 }
 
-/// Checks whether a server-side apply may have made the change. One with a YAML body has no audit event that could
-/// contradict a request that changed nothing.
-fn was_just_applied(query: &Query) -> bool {
+/// Checks whether a field manager was just stamped by a request that no fact records. The API server drops the event of
+/// an apply with a YAML body or of a very long URL, so nothing would contradict a request that changed nothing.
+fn has_unaudited_write(query: &Query, facts: &[&Fact]) -> bool {
     let Observed::Write { managers } = &query.observed else {
         return false;
     };
     let since = whole_second(query.seen_at.saturating_sub(TOLERANCE));
-    (managers.iter()).any(|entry| entry.applies && entry.time.is_some_and(|time| time >= since))
+    let is_recorded = |entry: &Manager, time: Micros| {
+        facts.iter().any(|fact| {
+            fact.is_write()
+                && !wrote_version(query, fact)
+                && (whole_second(fact.started_at)..=fact.finished_at).contains(&time)
+                && !matches!(&fact.action, Action::Patch { manager, .. } if *manager != entry.name)
+        })
+    };
+    managers
+        .iter()
+        .filter(|entry| !entry.is_subresource)
+        .any(|entry| {
+            let recent = entry.time.filter(|time| *time >= since);
+            recent.is_some_and(|time| entry.applies || !is_recorded(entry, time))
+        })
 }
 
 fn wrote_version(query: &Query, fact: &Fact) -> bool {

@@ -39,7 +39,8 @@ pub(crate) enum Observed {
 pub(crate) struct Manager {
     pub(crate) name: String,
     pub(crate) scale: bool,
-    /// Whether it is a server-side apply to the object itself.
+    pub(crate) is_subresource: bool,
+    /// Whether it is a server-side apply.
     pub(crate) applies: bool,
     /// When it last set a field, in whole seconds.
     pub(crate) time: Option<Micros>,
@@ -73,7 +74,8 @@ impl Query {
             let managers = entries.map(|entry| Manager {
                 name: text(&entry["manager"]),
                 scale: entry["subresource"] == "scale",
-                applies: entry["operation"] == "Apply" && entry["subresource"].is_null(),
+                is_subresource: !entry["subresource"].is_null(),
+                applies: entry["operation"] == "Apply",
                 time: time(&entry["time"]),
             });
             Observed::Write {

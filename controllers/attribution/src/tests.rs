@@ -122,6 +122,29 @@ async fn an_apply_without_an_audit_event_is_not_credited_to_a_patch_that_changed
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_fresh_field_manager_needs_an_event_before_another_patch_is_credited() {
+    let mut stamped = object("7");
+    stamped["metadata"]["managedFields"] =
+        json!([{"manager": "ann-tool", "operation": "Update", "time": time(0)}]);
+    let events = [
+        event("ben", "patch", 50, object("7")),
+        event("ann", "patch", 0, object("6")),
+    ];
+    for (count, expected) in [(1, "nobody"), (2, "ben")] {
+        let found = author(query(&stamped, false, false), &events[..count], &[]).await;
+        assert_eq!(found, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leading_zeros_do_not_make_an_unchanged_version_new() {
+    let mut no_op = event("ben", "update", 50, object("7"));
+    no_op["requestObject"] = object("07");
+    let real = [event("ann", "patch", 0, object("7"))];
+    assert_eq!(author(written_by("ann"), &[no_op], &real).await, "ann");
+}
+
 #[test]
 fn a_key_with_escapes_is_the_same_key() {
     let patch = crate::json::Json(r#"{"metadata": "first", "met\u0061data": "last"}"#);
