@@ -170,6 +170,28 @@ pub(super) fn flux_reading(kustomization: &Value) -> Reading {
     }
 }
 
+/// Returns whether the last sync, or the last one that succeeded, read another path or built it with other options.
+fn has_new_source(application: &Value, index: Option<usize>) -> bool {
+    let status = &application["status"];
+    let source = |of: &Value| {
+        let source = index.map_or(&of["source"], |index| &of["sources"][index]);
+        let mut source = source.as_object()?.clone();
+        source.remove("targetRevision");
+        Some(source)
+    };
+    // The spec may spell out defaults that the status omits.
+    let (wanted, compared) = (
+        source(&application["spec"]),
+        source(&status["sync"]["comparedTo"]),
+    );
+    let synced = items(&status["history"]).last().into_iter();
+    let synced = synced.chain([&status["operationState"]["syncResult"]]);
+    synced.filter_map(source).any(|synced| {
+        synced.get("path") != wanted.as_ref().and_then(|it| it.get("path"))
+            || compared.as_ref().is_some_and(|it| *it != synced)
+    })
+}
+
 pub(super) fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
     let (status, state) = (
         &application["status"],
@@ -191,10 +213,8 @@ pub(super) fn argocd_reading(application: &Value, index: Option<usize>) -> Readi
     );
     let spec = &application["spec"];
     let source = index.map_or(&spec["source"], |index| &spec["sources"][index]);
-    let result = &state["syncResult"];
-    let synced_source = index.map_or(&result["source"], |index| &result["sources"][index]);
     // The comparison then lists objects that it has not created yet.
-    let has_moved = synced_source.is_object() && synced_source["path"] != source["path"];
+    let has_moved = has_new_source(application, index);
     let is_matched =
         status["sync"]["status"] == "Synced" || (is_whole && synced == compared && !has_moved);
     Reading {
@@ -302,16 +322,25 @@ mod tests {
     }
 
     #[test]
-    fn an_application_whose_last_sync_had_another_path_has_applied_nothing() {
-        let of = |path: &str| {
-            let result = json!({"revision": commit("a"), "source": {"path": path}});
-            let application = json!({"spec": {"source": {"path": "apps"}}, "status": {
-                "sync": {"status": "OutOfSync", "revision": commit("a")},
-                "operationState": {"phase": "Succeeded", "syncResult": result},
+    fn an_application_that_has_not_synced_its_current_source_has_applied_nothing() {
+        let current = json!({"path": "apps"});
+        let is_new = |succeeded: &Value, last: &Value, phase: &str| {
+            let result = json!({"revision": commit("a"), "source": last});
+            let application = json!({"spec": {"source": current}, "status": {
+                "sync": {"status": "OutOfSync", "revision": commit("a"), "comparedTo": {"source": current}},
+                "operationState": {"phase": phase, "syncResult": result},
+                "history": [{"source": succeeded}],
             }});
             argocd_reading(&application, None).is_new
         };
-        assert_eq!(["apps", "other"].map(of), [false, true]);
+        assert!(!is_new(&current, &current, "Succeeded"));
+        for old in [
+            json!({"path": "other"}),
+            json!({"path": "apps", "directory": {"include": "a.yaml"}}),
+        ] {
+            assert!(is_new(&old, &old, "Succeeded"));
+            assert!(is_new(&old, &current, "Failed"));
+        }
     }
 
     #[test]

@@ -367,7 +367,7 @@ impl Seen {
             _ if delivery.writer.is_user() => None,
             ApplierState::Unreadable => unreadable(&owner.to_string(), delivery),
             _ if self.reading.is_new => Some(format!(
-                "{owner} was created again or has a new path, and has applied nothing yet"
+                "{owner} was created again or has a new source, and has applied nothing yet"
             )),
             ApplierState::OtherSource if !is_deletion || inventory.is_none() => {
                 unreadable(&format!("the source of {owner}"), delivery)
