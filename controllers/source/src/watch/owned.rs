@@ -21,7 +21,8 @@ impl Owned {
     }
 
     /// Notes a live event. An object that is created with its controller is not reported: controllers create many, and
-    /// only one that was mirrored has lost something.
+    /// only one that was mirrored has lost something. A deletion releases nothing: the document stays, and the
+    /// controller is likely to create the object again.
     pub(super) fn see(&mut self, object: &Classified, is_deleted: bool, mirrored: &Memory) {
         let (id, is_owned) = match object {
             Classified::Wanted(object) => (object.id(), false),
@@ -33,8 +34,8 @@ impl Owned {
             } => (id, matches!(reason, LeftOut::ControllerOwned { .. })),
             Classified::LeftOut { id: None, .. } => return,
         };
-        if is_owned && !is_deleted {
-            if mirrored.contains(id) && self.objects.insert(id.clone()) {
+        if is_owned {
+            if !is_deleted && mirrored.contains(id) && self.objects.insert(id.clone()) {
                 self.news = Some(Adoption::Adopted(id.clone()));
             }
         } else if self.objects.remove(id) {

@@ -454,7 +454,8 @@ fn adoption_and_release_are_reported_once() {
         (modified("a@102 y owned"), ""),
         (added("c@103 x owned"), ""),
         (modified("a@104 x"), "released a"),
-        (deleted("b@105 x owned"), "released b"),
+        (deleted("b@105 x owned"), ""),
+        (added("b@106 x"), "released b"),
     ] {
         session.play(event);
         let news = match session.0.take_adoption() {
