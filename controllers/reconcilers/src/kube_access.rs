@@ -142,6 +142,9 @@ fn normalized(mut kubeconfig: Kubeconfig) -> Kubeconfig {
         if let Some(server) = cluster.server.as_mut().filter(|url| !url.contains("://")) {
             server.insert_str(0, "https://");
         }
+        if let Some(server) = &mut cluster.server {
+            remove_user_info(server);
+        }
         if let Some(data) = &mut cluster.certificate_authority_data {
             data.retain(|character| !matches!(character, '\r' | '\n'));
         }
@@ -153,6 +156,15 @@ fn normalized(mut kubeconfig: Kubeconfig) -> Kubeconfig {
         cluster.proxy_url = Some("http://nobody.invalid".to_owned());
     }
     kubeconfig
+}
+
+/// HTTP/2 allows no `user:password@` in a request, and the API server accepts no password.
+fn remove_user_info(url: &mut String) {
+    let start = url.find("://").map_or(0, |at| at + 3);
+    let authority = url[start..].split('/').next().unwrap_or_default();
+    if let Some(at) = authority.rfind('@') {
+        url.drain(start..=start + at);
+    }
 }
 
 /// A credential plugin may receive the cluster information, so the placeholder is removed there too.
@@ -311,8 +323,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_without_a_scheme_and_wrapped_base64_are_accepted() {
-        let cluster = r#"server: 'k.example.com:6443', certificate-authority-data: "aHVu\ndGVy\n""#;
+    async fn a_server_with_a_user_but_no_scheme_and_wrapped_base64_are_accepted() {
+        let cluster =
+            r#"server: 'u:p@k.example.com:6443', certificate-authority-data: "aHVu\ndGVy\n""#;
         let loaded = config(kubeconfig(cluster, "token: t")).await.unwrap();
         assert_eq!(loaded.cluster_url, "https://k.example.com:6443/");
     }

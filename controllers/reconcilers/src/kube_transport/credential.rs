@@ -29,7 +29,7 @@ pub(super) struct Credential {
     pub(super) renew_after: Option<Duration>,
 }
 
-/// Reads the user's files, and runs its credential plugin unless it has a token or a password.
+/// Reads the user's files, and runs its credential plugin unless it has a token, a password or a certificate.
 pub(super) async fn load(user: &AuthInfo) -> Result<Credential, ClientError> {
     let files = [&user.token_file, &user.client_certificate, &user.client_key];
     let has_files = files.into_iter().any(|path| given(path).is_some());
@@ -38,7 +38,11 @@ pub(super) async fn load(user: &AuthInfo) -> Result<Credential, ClientError> {
         certificate: certificate(user)?,
         renew_after: has_files.then_some(FILE_RELOAD_INTERVAL),
     };
-    if let (Some(exec), None) = (&user.exec, &credential.authorization) {
+    if let (Some(exec), None, None) = (
+        &user.exec,
+        &credential.authorization,
+        &credential.certificate,
+    ) {
         let output = plugin::run(exec).await?;
         if !output.token.is_empty() {
             credential.authorization = Some(bearer(&output.token)?);
@@ -99,8 +103,8 @@ fn certificate(user: &AuthInfo) -> Result<Option<Arc<CertifiedKey>>, ClientError
     match (chain, data_or_file("client-key", key, &user.client_key)?) {
         (Some(chain), Some(key)) => key_pair(&chain, &key).map(Some),
         (Some(_), None) => Err(ClientError::Data("client-key")),
-        (None, Some(_)) => Err(ClientError::Data("client-certificate")),
-        (None, None) => Ok(None),
+        // kubectl ignores a key without a certificate.
+        (None, _) => Ok(None),
     }
 }
 

@@ -26,7 +26,7 @@ pub enum ClientError {
     /// The client key cannot be parsed or has an unsupported type.
     #[error(
         "the client key is not an unencrypted PEM key of a supported type: RSA with 2048 to 4096 bits, ECDSA P-256 or \
-         P-384, or Ed25519"
+         P-384 with its public part, or Ed25519"
     )]
     Key,
     /// The key belongs to another certificate.
