@@ -126,8 +126,8 @@ impl<B: Backend> Handler<B> {
         let endpoint = lookup.unwrap_or(Err(Rejection::TokenUnavailable))?;
         let headers = head.headers.clone();
         let opening = tokio::task::spawn_blocking(move || open(&endpoint, &headers, buffer));
-        let opened = opening.await.unwrap_or_else(|error| {
-            tracing::error!(%receiver, %error, "internal error while reading a push delivery");
+        let opened = opening.await.unwrap_or_else(|_| {
+            tracing::error!(%receiver, "internal error while reading a push delivery");
             Err(Rejection::Malformed)
         });
         let Some(push) = opened? else {

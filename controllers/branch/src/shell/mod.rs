@@ -473,8 +473,8 @@ impl BranchActor {
                 }
                 Event::CycleDone(Box::new(outcome))
             }
-            Err(error) => {
-                tracing::error!(branch = %self.state.identity().key, %error, "the Git job crashed");
+            Err(_) => {
+                tracing::error!(branch = %self.state.identity().key, "the Git job crashed");
                 Event::CycleLost
             }
         }

@@ -456,8 +456,8 @@ impl Actor {
     async fn shut_down(mut self) {
         self.cancel.cancel();
         while let Some(ended) = self.tasks.join_next().await {
-            if let Err(error) = ended {
-                tracing::error!(source = %self.key, %error, "a task of the source ended unexpectedly");
+            if ended.is_err() {
+                tracing::error!(source = %self.key, "a task of the source ended unexpectedly");
             }
         }
         self.metrics.forget(&self.key);
