@@ -373,6 +373,11 @@ fn an_application_is_held_and_synced_after_another_sync_and_handed_back() {
     );
     cluster.wait(name, argocd, |claim| has_applied(claim, &cluster.tip()));
     cluster.expect(name, "InControl", "True", "AutomatedSyncOff");
+    // A late reconcile request asks for another sync. None is left once a later commit is applied.
+    cluster.save("settled");
+    cluster.wait("commitrequest/settled", argocd, |request| {
+        request["status"]["appliedRevision"] == cluster.tip()
+    });
 
     // Somebody else's sync has been stuck for a long time when a save asks for one.
     let theirs = json!({"initiatedBy": {"username": "ben"}, "sync": {"revision": cluster.tip()}});

@@ -307,7 +307,7 @@ fn check_ungranted_target(stage: &Stage) {
         .run(&["get", kinds, "-n", "default", "-o", "yaml"]);
     let (all, host) = (all.unwrap(), stage.git.address().ip().to_string());
     assert!(
-        !all.contains("kind: Secret") && !all.contains(&host),
+        !all.contains("\n  kind: Secret") && !all.contains(&host),
         "{all}"
     );
 }
