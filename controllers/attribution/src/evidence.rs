@@ -127,9 +127,8 @@ fn has_unaudited_write(query: &Query, facts: &[&Fact]) -> bool {
     let is_recorded = |entry: &Manager, time: Micros| {
         facts.iter().any(|fact| {
             fact.is_write()
-                && !wrote_version(query, fact)
                 && (whole_second(fact.started_at)..=fact.finished_at).contains(&time)
-                && !matches!(&fact.action, Action::Patch { manager, .. } if *manager != entry.name)
+                && !matches!(&fact.action, Action::Patch { manager, .. } if !is_named(entry, manager))
         })
     };
     managers
@@ -139,6 +138,11 @@ fn has_unaudited_write(query: &Query, facts: &[&Fact]) -> bool {
             let recent = entry.time.filter(|time| *time >= since);
             recent.is_some_and(|time| entry.applies || !is_recorded(entry, time))
         })
+}
+
+/// The API server calls the manager of a request without a user agent `unknown`.
+fn is_named(entry: &Manager, manager: &str) -> bool {
+    entry.name == manager || (manager.is_empty() && entry.name == "unknown")
 }
 
 fn wrote_version(query: &Query, fact: &Fact) -> bool {

@@ -138,6 +138,18 @@ async fn a_fresh_field_manager_needs_an_event_before_another_patch_is_credited()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_patch_without_a_user_agent_is_credited() {
+    let mut stamped = object("7");
+    stamped["metadata"]["managedFields"] = json!([{"manager": "unknown", "time": time(0)}]);
+    let mut patch = event("ann", "patch", 0, object("7"));
+    patch["userAgent"] = Value::Null;
+    assert_eq!(
+        author(query(&stamped, false, false), &[patch], &[]).await,
+        "ann"
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn leading_zeros_do_not_make_an_unchanged_version_new() {
     let mut no_op = event("ben", "update", 50, object("7"));
     no_op["requestObject"] = object("07");
