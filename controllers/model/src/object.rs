@@ -177,9 +177,17 @@ impl DesiredObject {
         serde_json::from_slice(&self.content).unwrap_or_default()
     }
 
-    /// Returns the value with the withheld fields in their places.
+    /// Returns the value with the withheld fields in their places, for comparing states. An annotation that was taken
+    /// out has an empty text, so that adding it is a change.
     pub fn value_with_withheld(&self) -> Value {
         let mut value = Value::Object(self.value());
+        for key in self
+            .revealing_annotations
+            .iter()
+            .filter(|key| !key.is_empty())
+        {
+            value["metadata"]["annotations"][key] = Value::from("");
+        }
         for field in &self.withheld {
             let place = field.path.iter().try_fold(&mut value, |at, key| {
                 if at.is_null() {

@@ -189,3 +189,15 @@ fn a_client_side_apply_of_a_tracked_manifest_may_be_argo_cds() {
     let tracked = applied(2, r#"{"argocd.argoproj.io/tracking-id": "web"}"#);
     assert_eq!(classified(&before, &tracked).0, Writer::UnknownMigration);
 }
+
+#[test]
+fn adding_an_annotation_that_is_left_out_is_an_edit() {
+    let before = object(json!({}), &[]);
+    let after = DesiredObject {
+        revealing_annotations: vec!["note".to_owned()],
+        ..before.clone()
+    };
+    let (writer, edit) = classify_change(Some(&before), &after.finish()).unwrap();
+    assert_eq!(writer, Writer::User);
+    assert_eq!(edit.changed_fields().unwrap().len(), 1);
+}
