@@ -170,7 +170,8 @@ pub(super) fn flux_reading(kustomization: &Value) -> Reading {
     }
 }
 
-/// Returns whether the last sync, or the last one that succeeded, read another path or built it with other options.
+/// Returns whether the last successful sync read another path, or had options that may have left out an object that is
+/// out of sync now. Options that render the same start no sync, so they differ for good.
 fn has_new_source(application: &Value, index: Option<usize>) -> bool {
     let status = &application["status"];
     let source = |of: &Value| {
@@ -184,12 +185,28 @@ fn has_new_source(application: &Value, index: Option<usize>) -> bool {
         source(&application["spec"]),
         source(&status["sync"]["comparedTo"]),
     );
-    let synced = items(&status["history"]).last().into_iter();
-    let synced = synced.chain([&status["operationState"]["syncResult"]]);
-    synced.filter_map(source).any(|synced| {
+    let state = &status["operationState"];
+    // The history lacks partial syncs, such as those of self-healing.
+    let synced = match items(&status["history"]).last() {
+        Some(succeeded) if state["phase"] != "Succeeded" => succeeded,
+        _ => &state["syncResult"],
+    };
+    let created: std::collections::BTreeSet<_> = items(&state["syncResult"]["resources"])
+        .filter(|result| result["status"] == "Synced")
+        .map(argocd_entry)
+        .collect();
+    let is_uncreated =
+        |it: &Value| it["status"] == "OutOfSync" && !created.contains(&argocd_entry(it));
+    source(synced).is_some_and(|synced| {
         synced.get("path") != wanted.as_ref().and_then(|it| it.get("path"))
-            || compared.as_ref().is_some_and(|it| *it != synced)
+            || (compared.is_some_and(|it| it != synced)
+                && items(&status["resources"]).any(is_uncreated))
     })
+}
+
+fn argocd_entry(resource: &Value) -> String {
+    let part = |key: &str| resource[key].as_str().unwrap_or_default();
+    Inventory::entry(part("group"), part("kind"), part("namespace"), part("name"))
 }
 
 pub(super) fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
@@ -239,21 +256,17 @@ pub(super) fn argocd_reading(application: &Value, index: Option<usize>) -> Readi
 
 /// The comparison lags behind a sync, so the sync's result counts too.
 fn argocd_inventory(compared: &[Value], state: &Value) -> Inventory {
-    let entry = |resource: &Value| {
-        let part = |key: &str| resource[key].as_str().unwrap_or_default();
-        Inventory::entry(part("group"), part("kind"), part("namespace"), part("name"))
-    };
     let is_pruned =
         |result: &&Value| result["status"] == "Pruned" || result["status"] == "PruneSkipped";
     let (pruned, synced): (Vec<_>, Vec<_>) =
         items(&state["syncResult"]["resources"]).partition(is_pruned);
-    let pruned: std::collections::BTreeSet<_> = pruned.into_iter().map(entry).collect();
+    let pruned: std::collections::BTreeSet<_> = pruned.into_iter().map(argocd_entry).collect();
     let compared = compared
         .iter()
         .filter(|resource| resource["requiresPruning"] != true);
     compared
         .chain(synced)
-        .map(entry)
+        .map(argocd_entry)
         .filter(|entry| !pruned.contains(entry))
         .collect()
 }
@@ -323,23 +336,29 @@ mod tests {
 
     #[test]
     fn an_application_that_has_not_synced_its_current_source_has_applied_nothing() {
-        let current = json!({"path": "apps"});
-        let is_new = |succeeded: &Value, last: &Value, phase: &str| {
-            let result = json!({"revision": commit("a"), "source": last});
+        let (current, moved) = (json!({"path": "apps"}), json!({"path": "other"}));
+        let narrower = json!({"path": "apps", "directory": {"include": "a.yaml"}});
+        for (succeeded, last, phase, missing, expected) in [
+            (&current, &current, "Succeeded", "b", false),
+            (&moved, &moved, "Succeeded", "a", true),
+            (&moved, &current, "Failed", "b", true),
+            (&moved, &current, "Succeeded", "b", false),
+            (&narrower, &narrower, "Succeeded", "b", true),
+            (&narrower, &narrower, "Succeeded", "a", false),
+        ] {
+            let created = json!([{"name": "a", "status": "Synced"}]);
+            let result = json!({"revision": commit("a"), "source": last, "resources": created});
             let application = json!({"spec": {"source": current}, "status": {
                 "sync": {"status": "OutOfSync", "revision": commit("a"), "comparedTo": {"source": current}},
                 "operationState": {"phase": phase, "syncResult": result},
                 "history": [{"source": succeeded}],
+                "resources": [{"name": missing, "status": "OutOfSync"}],
             }});
-            argocd_reading(&application, None).is_new
-        };
-        assert!(!is_new(&current, &current, "Succeeded"));
-        for old in [
-            json!({"path": "other"}),
-            json!({"path": "apps", "directory": {"include": "a.yaml"}}),
-        ] {
-            assert!(is_new(&old, &old, "Succeeded"));
-            assert!(is_new(&old, &current, "Failed"));
+            assert_eq!(
+                argocd_reading(&application, None).is_new,
+                expected,
+                "{application}"
+            );
         }
     }
 
