@@ -433,7 +433,10 @@ fn opaque_changes(rendered: &Value, object: &DesiredObject, owners: &Ownership) 
     let live = object.value_with_withheld();
     let mut removed = diff(&rendered, &live, &[]).fields;
     removed.retain(|field| field.get(&live).is_none());
-    [users_fields(object, owners), removed].concat()
+    let omitted = object.revealing_annotations().iter();
+    let omitted = omitted.map(|key| FieldPath::of_keys(&["metadata", "annotations", key]));
+    let omitted = omitted.filter(|field| owners.other_owner(field).is_some());
+    [users_fields(object, owners), omitted.collect(), removed].concat()
 }
 
 /// Returns whether Flux leaves the object as it is, so that it may lack what an applied commit has.

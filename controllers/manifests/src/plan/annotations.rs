@@ -30,8 +30,14 @@ pub(super) fn omit_listed(
             let is_listing = |text: &String| text.contains(OMITTED_ANNOTATION);
             if open.text.as_ref().is_some_and(is_listing) {
                 let held = open.value(document);
-                let listed = held["metadata"]["annotations"][OMITTED_ANNOTATION].as_str();
-                let keys: Vec<&str> = listed.unwrap_or_default().split(',').collect();
+                let (held, live) = (
+                    &held["metadata"]["annotations"],
+                    Value::from(object.value()),
+                );
+                let listed = held[OMITTED_ANNOTATION].as_str().unwrap_or_default();
+                // A text that the document has reveals nothing new.
+                let is_new = |key: &&str| held[key] != live["metadata"]["annotations"][key];
+                let keys: Vec<&str> = listed.split(',').filter(is_new).collect();
                 Arc::make_mut(object).omit_annotations(&keys);
             }
         }

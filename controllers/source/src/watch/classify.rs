@@ -8,6 +8,7 @@ use model::{ApplierOwner, DesiredObject, LeftOut, LiveObject, ResourceId, Served
 use serde_json::{Map, Value};
 
 use super::memory::Memory;
+use super::omitted::OmittedAnnotations;
 
 /// The classification of an object.
 #[derive(Debug)]
@@ -38,6 +39,7 @@ pub(super) fn classify(
     served: &Arc<ServedType>,
     wildcard: Option<&Memory>,
     is_shared: bool,
+    omitted: &mut OmittedAnnotations,
     mut value: Map<String, Value>,
 ) -> Classified {
     let metadata = value.get_mut("metadata").and_then(Value::as_object_mut);
@@ -48,7 +50,8 @@ pub(super) fn classify(
         served: Arc::clone(served),
         value,
     };
-    let sanitized = sanitize(&live).and_then(|object| {
+    let sanitized = sanitize(&live).and_then(|mut object| {
+        omitted.carry_over(&live, &mut object);
         let applies = wildcard.is_some_and(|memory| memory.get(object.id()).is_none());
         let left_out = applies.then(|| left_out_by_wildcard(&live)).flatten();
         left_out.map_or(Ok(object), Err)

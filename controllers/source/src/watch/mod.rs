@@ -16,6 +16,7 @@ mod deliver;
 mod history;
 mod initial_events;
 mod memory;
+mod omitted;
 mod owned;
 mod pace;
 pub(crate) mod progress;

@@ -16,6 +16,7 @@ use serde_json::{Map, Value};
 
 use super::classify::{Classified, classify};
 use super::memory::{Known, Memory};
+use super::omitted::OmittedAnnotations;
 use super::owned::Owned;
 use super::replay::{ObjectSet, Replay, SeenRemoval};
 
@@ -149,6 +150,7 @@ pub(crate) struct Session {
     interrupted_at: Option<String>,
     memory: Memory,
     owned: Owned,
+    omitted: OmittedAnnotations,
     /// Removals that were seen among the initial events, to be delivered behind the snapshot.
     deferred: VecDeque<SeenRemoval>,
     receipt_is_out: bool,
@@ -179,6 +181,7 @@ impl Session {
             interrupted_at: None,
             memory: Memory::default(),
             owned: Owned::default(),
+            omitted: OmittedAnnotations::default(),
             deferred: VecDeque::new(),
             receipt_is_out: false,
             unaccepted: 0,
@@ -263,9 +266,15 @@ impl Session {
     }
 
     /// Classifies an object as the API server sent it.
-    pub(super) fn classify(&self, value: Map<String, Value>) -> Classified {
+    pub(super) fn classify(&mut self, value: Map<String, Value>) -> Classified {
         let wildcard = self.wildcard_only.then_some(&self.memory);
-        classify(&self.served, wildcard, self.is_shared, value)
+        classify(
+            &self.served,
+            wildcard,
+            self.is_shared,
+            &mut self.omitted,
+            value,
+        )
     }
 
     /// Processes an event. Must not be called while a receipt is outstanding.
@@ -281,6 +290,7 @@ impl Session {
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
                         self.is_shared,
+                        &mut self.omitted,
                         value,
                     ));
                     Step::Collected {
@@ -292,6 +302,7 @@ impl Session {
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
                         self.is_shared,
+                        &mut self.omitted,
                         value,
                     ));
                     Step::Collected {
@@ -495,6 +506,9 @@ impl Session {
     fn deleted(&mut self, value: Map<String, Value>) -> Step {
         let classified = self.classify(value);
         self.owned.see(&classified, true, &self.memory);
+        if let Classified::Wanted(object) = &classified {
+            self.omitted.note_deleted(object.id());
+        }
         let (id, uid, owner, resource_version) = match classified {
             Classified::Wanted(object) => (
                 object.id().clone(),

@@ -93,6 +93,25 @@ fn an_annotation_that_repeats_a_value_is_left_out_and_reported_until_it_is_remov
 }
 
 #[test]
+fn an_omitted_annotation_is_released_when_it_is_back_at_the_documents_text() {
+    let annotated = |note: &str| {
+        login().replace(
+            "metadata:\n",
+            &format!("metadata:\n  annotations: {{note: {note}}}\n"),
+        )
+    };
+    let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
+    for (note, refusals) in [("harmless", 0), (PLAIN[0], 1), ("harmless", 0)] {
+        let outcome = bed.apply(&[bed.upsert(&annotated(note))]);
+        assert_eq!(outcome.refusals().count(), refusals);
+        assert_eq!(
+            bed.text(LOGIN).matches("omitted-annotations").count(),
+            refusals
+        );
+    }
+}
+
+#[test]
 fn each_secret_has_a_file_of_its_own() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
