@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, HashSet};
 
 use serde_json::{Map, Value};
 
-use super::emit::{KeyOrder, ParentKind, Writer};
+use super::emit::{ParentKind, Writer};
 use super::flow;
 use super::layout::Layout;
+use super::order::KeyOrder;
 use super::scalar::same;
 use super::splice::Splice;
 use super::text::{column, line_end, line_start, next_line, starts_line, trim_blanks_before};
@@ -59,7 +60,7 @@ impl<'a> Differ<'a> {
             under: ParentKind::Key(0),
             after: root.start,
             flow: false,
-            order: KeyOrder::Root,
+            order: wanted.as_object().map_or(KeyOrder::Root, KeyOrder::of_root),
             depth: 0,
         };
         self.node(root, wanted, place)
@@ -322,8 +323,8 @@ impl<'a> Differ<'a> {
         self.splice(line_start(self.text, start)..next_line(self.text, end), "");
     }
 
-    /// Finds the line where a new key goes: behind its predecessor in a sorted mapping, else behind the last
-    /// entry that stays. Never before the first entry, whose comment stands above it.
+    /// Finds the line where a new key goes: behind its predecessor in a sorted mapping or a kustomization, else behind
+    /// the last entry that stays. Never between the first entry and a comment above it.
     fn insertion_point(
         &self,
         entries: &[Entry],
@@ -336,9 +337,12 @@ impl<'a> Differ<'a> {
             own.windows(2)
                 .all(|pair| order.compare(pair[0].name(), pair[1].name()).is_lt())
         };
-        let order = [order, KeyOrder::Sorted]
-            .into_iter()
-            .find(|order| sorted(*order));
+        let order = match order {
+            KeyOrder::Kustomization => Some(order),
+            _ => [order, KeyOrder::Sorted]
+                .into_iter()
+                .find(|order| sorted(*order)),
+        };
         let stays = || {
             entries
                 .iter()
@@ -349,6 +353,9 @@ impl<'a> Differ<'a> {
         let before = order.and_then(|order| {
             stays().rfind(|entry| !entry.merge && order.compare(entry.name(), key).is_lt())
         });
+        if before.is_none() && order == Some(KeyOrder::Kustomization) && entries[0].start() == 0 {
+            return Ok(0);
+        }
         let entry = before.or_else(|| stays().next_back()).ok_or(Uneditable)?;
         Ok(next_line(self.text, entry.end()))
     }

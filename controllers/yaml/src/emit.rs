@@ -1,57 +1,20 @@
 //! Formats values as YAML: whole documents, and the fragments that an edit inserts.
 
-use std::cmp::Ordering;
-
 use serde_json::{Map, Number, Value};
 
 use super::event::Style;
 use super::layout::{ItemStyle, Layout};
+use super::order::KeyOrder;
 use super::quote::{self, Context};
 use super::scalar::format_float;
 
-/// Writes a document in the canonical layout: `apiVersion`, `kind`, `metadata`, then the other keys sorted.
+/// Writes a document in the canonical layout: `apiVersion`, `kind`, `metadata`, then the other keys sorted, but
+/// `name` first in list items.
 pub fn canonical(object: &Map<String, Value>) -> String {
     if object.is_empty() {
         return "{}\n".to_owned();
     }
-    Writer::new(Layout::canonical()).entries(object, 0, KeyOrder::Root)
-}
-
-/// The order of keys in a mapping that is written new.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum KeyOrder {
-    /// The top of an object.
-    Root,
-    /// The metadata of an object.
-    Metadata,
-    /// Any other mapping: by byte.
-    Sorted,
-}
-
-impl KeyOrder {
-    pub(crate) fn compare(self, a: &str, b: &str) -> Ordering {
-        self.rank(a).cmp(&self.rank(b)).then_with(|| a.cmp(b))
-    }
-
-    /// Returns the order of the mapping below a key of this one.
-    pub(crate) fn below(self, key: &str) -> Self {
-        match (self, key) {
-            (Self::Root, "metadata") => Self::Metadata,
-            _ => Self::Sorted,
-        }
-    }
-
-    fn rank(self, key: &str) -> usize {
-        let first: &[&str] = match self {
-            Self::Root => &["apiVersion", "kind", "metadata"],
-            Self::Metadata => &["name", "namespace", "labels", "annotations"],
-            Self::Sorted => &[],
-        };
-        first
-            .iter()
-            .position(|known| *known == key)
-            .unwrap_or(first.len())
-    }
+    Writer::new(Layout::canonical()).entries(object, 0, KeyOrder::of_root(object))
 }
 
 /// A formatted value, to follow a key or a dash.
@@ -126,9 +89,9 @@ impl Writer {
         column: usize,
         order: KeyOrder,
     ) -> String {
-        let mut keys: Vec<&String> = map.keys().collect();
-        keys.sort_by(|a, b| order.compare(a, b));
-        keys.into_iter()
+        order
+            .sorted(map)
+            .into_iter()
             .map(|key| self.entry(key, &map[key], column, order.below(key)))
             .collect()
     }
@@ -166,7 +129,7 @@ impl Writer {
             }
             _ => {
                 let under = ParentKind::Dash(column, column + 1 + spacing);
-                self.value(value, under, PreviousStyle::default(), KeyOrder::Sorted)
+                self.value(value, under, PreviousStyle::default(), KeyOrder::Named)
             }
         };
         format!(
@@ -276,9 +239,8 @@ impl Writer {
                 format!("[{}]", items.join(", "))
             }
             Value::Object(map) => {
-                let mut keys: Vec<&String> = map.keys().collect();
-                keys.sort();
-                let entries: Vec<String> = keys
+                let entries: Vec<String> = KeyOrder::Named
+                    .sorted(map)
                     .into_iter()
                     .map(|key| self.flow_entry(key, &map[key], json))
                     .collect();
@@ -341,7 +303,7 @@ mod tests {
         }));
         assert_eq!(
             text,
-            "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: d\n  namespace: ns\n  labels:\n    x: z\n  annotations:\n    a10: \"1\"\n    b: \"on\"\n  finalizers: []\nspec:\n  empty: {}\n  none: []\n  template:\n    containers:\n      - args:\n          - -x\n          - \"1\"\n        image: b\n        name: a\n"
+            "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: d\n  namespace: ns\n  labels:\n    x: z\n  annotations:\n    a10: \"1\"\n    b: \"on\"\n  finalizers: []\nspec:\n  empty: {}\n  none: []\n  template:\n    containers:\n      - name: a\n        image: b\n        args:\n          - -x\n          - \"1\"\n"
         );
     }
 

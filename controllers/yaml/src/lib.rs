@@ -6,7 +6,7 @@
 //! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tree`, `extent`, `compose`, `place`.
 //! - Editing: `diff` with `sequence`, `replace`, `align` and `flow` computes replacements; `splice` applies them;
 //!   [`mod@edit`] verifies them. `framing`, `settle` and `repair` handle whole documents.
-//! - Formatting: `layout`, `quote`, `notation`, `folded`, `emit`.
+//! - Formatting: `layout`, `quote`, `notation`, `order`, `folded`, `emit`.
 
 mod align;
 mod compose;
@@ -20,6 +20,7 @@ mod folded;
 mod framing;
 mod layout;
 mod notation;
+mod order;
 mod place;
 mod quote;
 mod repair;

@@ -5,12 +5,13 @@
 use serde_json::Value;
 
 use super::diff::{Differ, NodePosition, Uneditable};
-use super::emit::{KeyOrder, ParentKind, PreviousStyle, Rendered, Writer};
+use super::emit::{ParentKind, PreviousStyle, Rendered, Writer};
 use super::event::Style;
 use super::flow;
 use super::folded;
 use super::layout::Layout;
 use super::notation;
+use super::order::KeyOrder;
 use super::text::{line_end, line_start, next_line, starts_line, trim_blanks_before};
 use super::tree::{Kind, Node};
 
@@ -233,7 +234,7 @@ impl Differ<'_> {
     fn replace_root(&mut self, node: &Node, wanted: &Value) -> Result<(), Uneditable> {
         let writer = self.writer();
         let body = match wanted {
-            Value::Object(map) if !map.is_empty() => writer.entries(map, 0, KeyOrder::Root),
+            Value::Object(map) if !map.is_empty() => writer.entries(map, 0, KeyOrder::of_root(map)),
             Value::Array(items) if !items.is_empty() => writer.items(items, 0),
             Value::Object(_) | Value::Array(_) => {
                 format!("{}{}", writer.flow(wanted, false), writer.layout.eol)

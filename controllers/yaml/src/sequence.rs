@@ -6,10 +6,11 @@ use serde_json::Value;
 
 use super::align::{Step, align, is_reordered, is_similar, pairs};
 use super::diff::{Differ, NodePosition, Uneditable};
-use super::emit::{KeyOrder, ParentKind};
+use super::emit::ParentKind;
 use super::event::Style;
 use super::flow;
 use super::layout::{ItemStyle, Quote};
+use super::order::KeyOrder;
 use super::splice::{self, Splice};
 use super::text::{column, line_start, next_line, skip_trivia, starts_line};
 use super::tree::{Kind, Node};

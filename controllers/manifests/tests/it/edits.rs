@@ -31,8 +31,8 @@ containers:
   # ours
   - name: app
     image: app:2 # pinned
-  - image: log:1
-    name: log
+  - name: log
+    image: log:1
   # the proxy goes first
   - name: proxy # envoy
     image: envoy:1
