@@ -22,6 +22,7 @@ mod annotations;
 mod build;
 mod cache;
 mod derived;
+pub(crate) mod env;
 mod field_path;
 mod field_spec;
 mod folded;

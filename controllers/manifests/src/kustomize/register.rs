@@ -69,7 +69,7 @@ pub fn listing<'g>(
 }
 
 /// Returns the text of a kustomization with files added to and removed from its lists. Existing entries keep their
-/// spelling. A list that loses its last entry stays as an empty list, because kustomize rejects an empty kustomization.
+/// spelling. `resources:` goes with its last entry, unless nothing else is left: kustomize rejects an empty kustomization.
 ///
 /// # Errors
 /// Returns why the list cannot be changed.
@@ -103,9 +103,23 @@ pub fn relist(
         // Kustomize takes an empty list of resources for a list, and one of bases for none.
         if entries != old || loses_bases {
             fields.insert(RESOURCES.to_owned(), json!(entries));
+            if entries.is_empty() && fields.iter().any(has_content) {
+                fields.remove(RESOURCES);
+            }
         }
         Ok(())
     })
+}
+
+/// Whether a field alone keeps a kustomization from being empty.
+fn has_content((key, value): (&String, &Value)) -> bool {
+    let is_set = match value {
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(fields) => !fields.is_empty(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    };
+    is_set && !matches!(key.as_str(), "apiVersion" | "kind" | "metadata")
 }
 
 /// Returns the text of a kustomization with other fields. Everything else of it stays.
@@ -274,7 +288,7 @@ mod tests {
     fn a_file_among_the_bases_is_forgotten_as_well() {
         let before = "bases:\n- ../base\n- a.yaml\nresources: [b.yaml]\n";
         let after = relisted(before, &[], &["live/app/a.yaml", "live/app/b.yaml"]);
-        assert_eq!(after, "bases:\n- ../base\nresources: []\n");
+        assert_eq!(after, "bases:\n- ../base\n");
         let after = relisted("bases: [a.yaml]\n", &[], &["live/app/a.yaml"]);
         assert_eq!(after, "bases: []\nresources: []\n");
     }

@@ -10,6 +10,7 @@ use super::built::{Changes, key};
 use super::outcome::{Decision, FileContent};
 use super::planner::Planner;
 use super::refuse;
+use super::settle::normalizer;
 use super::structure::Written;
 use crate::fidelity::divergences;
 use crate::folder::AcceptedFolder;
@@ -125,6 +126,7 @@ impl Planner<'_, '_> {
             object: key(id, rendered),
             wanted: value,
             names_namespace: None,
+            normalizer: normalizer(object.served(), &self.policy.defaults),
         };
         let desired_changes = self.build_changes.entry(root.clone()).or_default();
         desired_changes.insert(id.clone(), wish);

@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
+use super::settle::normalizer;
 use super::wanted::{comparable_built, scaled, without_namespace};
 use crate::fidelity::divergences;
 use crate::folder::Made;
@@ -76,6 +77,7 @@ impl Planner<'_, '_> {
                 object: key(id, rendered),
                 wanted: value,
                 names_namespace: self.policy.serialize_namespace,
+                normalizer: normalizer(object.served(), &self.policy.defaults),
             };
             desired_changes.push((made.root.clone(), wish));
         }
@@ -382,7 +384,7 @@ impl Planner<'_, '_> {
                 .filter_map(|it| folder.identify(it))
                 .find(|id| ids.contains(id));
             let wish = id.and_then(|id| desired_changes?.get(&id));
-            if !wish.is_some_and(|wish| is_as_wanted(other, &wish.wanted)) {
+            if !wish.is_some_and(|wish| is_as_wanted(other, &wish.relative_to(other).wanted)) {
                 return Ok(Some(refuse::fan_in(&kustomization)));
             }
         }

@@ -5,12 +5,16 @@
 //! copied into it. New parts of the object lose their defaults too, so an added container shows only what its author
 //! wrote.
 
+use std::sync::Arc;
+
 use model::ServedType;
 use serde_json::{Map, Value};
 
 use super::defaults::{Defaults, Shape, Slot, Spelling};
 use super::dependent::{Filled, Whole, by_document};
 use super::equivalent::{is_rounded, means, spelt_alike};
+use crate::kustomize::change::Normalizer;
+use crate::kustomize::env;
 use crate::yaml;
 
 /// Maps that the server drops when they are empty, where nothing is known of the type. Other empty mappings may
@@ -137,6 +141,7 @@ pub(super) fn settle(document: &Value, value: &mut Value, place: Cursor<'_>) {
     match (document, &mut *value) {
         (Value::Object(held), Value::Object(map)) => {
             take_out(Some(held), map, place);
+            keep_env_order(held, map, place);
             for (key, held) in held {
                 let place = place.field(key);
                 match map.get_mut(key) {
@@ -164,6 +169,28 @@ pub(super) fn settle(document: &Value, value: &mut Value, place: Cursor<'_>) {
             }
         }
     }
+}
+
+/// Gives a container's variables the document's order, where that means the same.
+fn keep_env_order(held: &Map<String, Value>, live: &mut Map<String, Value>, place: Cursor<'_>) {
+    if place
+        .shape
+        .is_some_and(|shape| &*shape.name == "core.v1.Container")
+        && let (Some(Value::Array(held)), Some(Value::Array(live))) =
+            (held.get("env"), live.get_mut("env"))
+        && let Some(ordered) = env::ordered_like(held, live)
+    {
+        *live = ordered;
+    }
+}
+
+/// Returns [`settle`] for the objects of a type.
+pub(super) fn normalizer(served: &Arc<ServedType>, defaults: &Defaults) -> Normalizer {
+    let (served, defaults) = (Arc::clone(served), defaults.clone());
+    Normalizer::new(move |rendered, wanted| {
+        let whole = Whole::of(&served.type_id, wanted);
+        settle(rendered, wanted, Cursor::root(&served, &defaults, whole));
+    })
 }
 
 fn settle_items(held: &[Value], items: &mut [Value], place: Cursor<'_>) {

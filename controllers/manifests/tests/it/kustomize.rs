@@ -373,7 +373,11 @@ fn an_inherited_object_goes_by_a_patch_and_comes_back() {
     assert_eq!(bed.find("apps/deployment-web-delete.yaml"), None);
     assert_eq!(
         changed_lines(&before, &bed),
-        ["+images:", "+- name: nginx", "+  newTag: \"2\""]
+        [
+            "+images:",
+            "+- name: nginx # GitOps Reverser removes this when it is no longer needed",
+            "+  newTag: \"2\""
+        ]
     );
 }
 

@@ -71,11 +71,10 @@ pub fn rows() -> Vec<Row> {
             "OV-7",
             "what the entry keeps from being said is refused",
             |rng| {
+                let change = |it: &Reference, _: &mut Rng| it.name.clone();
                 if rng.once_in(2) {
-                    let change = |it: &Reference, _: &mut Rng| it.name.clone();
                     pinned(rng, entry_tag, change, REFUSED)
                 } else {
-                    let change = |it: &Reference, rng: &mut Rng| it.tagged(&tag(rng));
                     pinned(rng, entry_digest, change, REFUSED)
                 }
             },

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use manifests::kustomize::change::{Changed, DesiredChange, ObjectKey, change_with};
+use manifests::kustomize::change::{Changed, DesiredChange, Normalizer, ObjectKey, change_with};
+use manifests::kustomize::node::Supplier;
 use manifests::kustomize::{Cache, PatchMode, Render, Rendered};
 use model::FolderPath;
 use serde_json::{Map, Value, json};
@@ -69,6 +70,7 @@ impl Live {
                 object,
                 wanted,
                 names_namespace: None,
+                normalizer: Normalizer::default(),
             };
             Some((at, wish))
         });
@@ -79,6 +81,73 @@ impl Live {
             desired_changes: desired_changes.collect(),
             before,
         })
+    }
+
+    /// Changes one value of one object or adds a key to it, in an overlay. Values keep their type and need no quotes,
+    /// since an edit cannot bring back a spelling that the value in between does not have.
+    pub fn of_one_value(files: &Files, render: &Render, rng: &mut Rng, root: &str) -> Option<Self> {
+        let before: Vec<Value> = render.objects.iter().map(|it| it.node.to_value()).collect();
+        let at = rng.below(before.len());
+        let mut wanted = before.get(at)?.clone();
+        let mut all = pointers(&wanted);
+        if rng.once_in(3) {
+            all.retain(|pointer| pointer.ends_with("/image") || pointer == "/spec/replicas");
+        }
+        let pointer = rng.pick(&all)?;
+        // Below `spec`, the parents that an added key needs in its document may have been there before, so they stay.
+        let node = pointer
+            .split('/')
+            .skip(1)
+            .try_fold(&render.objects[at].node, |node, key| node.get(key));
+        let is_made_for_labels = pointer.starts_with("/spec")
+            && node.is_some_and(|node| {
+                matches!(node.supplier, Supplier::Label(_) | Supplier::Annotation(_))
+            });
+        let value = wanted.pointer_mut(pointer)?;
+        match value {
+            Value::String(text) if pointer.ends_with("/image") => {
+                let name = text.split(['@', ':']).next()?;
+                *text = format!("{name}{}", rng.one(&[":live", ":live@sha256:ab"]));
+            }
+            // We quote these, as YAML 1.1 reads them as booleans.
+            Value::String(text)
+                if ["y", "n", "on", "off", "yes", "no"].contains(&text.as_str()) =>
+            {
+                return None;
+            }
+            Value::String(text) if !text.is_empty() && !text.contains('\n') => {
+                text.push_str("-live")
+            }
+            Value::Number(number) => *value = (number.as_u64()? + 1).into(),
+            Value::Object(fields) if !fields.is_empty() && !is_made_for_labels => {
+                drop(fields.insert("live".to_owned(), "new".into()))
+            }
+            _ => return None,
+        }
+        let change = DesiredChange {
+            object: key(&render.objects[at])?,
+            wanted,
+            names_namespace: None,
+            normalizer: Normalizer::default(),
+        };
+        Some(Self {
+            files: files.clone(),
+            writable: FolderPath::new(root).ok()?,
+            patches: rng.one(&[PatchMode::ReadOnly, PatchMode::Author, PatchMode::Author]),
+            desired_changes: BTreeMap::from([(at, change)]),
+            before,
+        })
+    }
+
+    /// Returns the change that takes this one back.
+    pub fn undo(&self, outcome: &Outcome) -> Self {
+        let mut undo = self.clone();
+        undo.files = outcome.files.clone();
+        undo.before = outcome.expected.clone();
+        for (at, change) in &mut undo.desired_changes {
+            change.wanted = self.before[*at].clone();
+        }
+        undo
     }
 
     /// Lets the folder follow the objects.

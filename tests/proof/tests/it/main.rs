@@ -4,6 +4,7 @@ mod built;
 mod corpus;
 mod fuzz;
 mod kustomize;
+mod kustomize_undo;
 mod rows;
 mod vectors;
 mod wording;

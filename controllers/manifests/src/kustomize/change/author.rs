@@ -9,9 +9,11 @@ use model::{FileTree, FolderPath, RepoPath};
 use serde_json::{Map, Value, json};
 
 use super::delta::{Delta, Difference, Item, deltas};
+use super::merge_patch::{merge_into, only_appends};
+use super::operations::operations;
 use super::route::Router;
 use super::target::{DesiredValue, Edit, FileLocation, Target};
-use super::{DesiredChange, in_place, overrides, position, route_changes, text};
+use super::{DesiredChange, in_place, marker, position, route_changes, text};
 use crate::kustomize::graph::{Reader, graph_of};
 use crate::kustomize::load::Loader;
 use crate::kustomize::merge::is_delete;
@@ -122,7 +124,7 @@ impl<'a> Author<'a> {
         let Some(object) = base.objects.get(self.at) else {
             return Ok(None);
         };
-        let wanted = in_place(&desired.wanted, object, &desired.object);
+        let wanted = in_place(&desired.relative_to(object).wanted, object, &desired.object);
         let wanted = base.with_written_names(&wanted, Some(object));
         let all = deltas(object.written(), &wanted);
         // The live value of what is secret or not known must not be written, also not as part of a new item.
@@ -175,10 +177,11 @@ impl<'a> Author<'a> {
     ) -> Result<Vec<Files>, BuildError> {
         let object = base.objects[self.at].written();
         let mut candidates = Vec::new();
-        if self.own.is_none() {
+        let is_merge = !only_appends(selected);
+        if self.own.is_none() && is_merge {
             candidates.extend(self.extend_existing(selected, cache)?);
         }
-        let merge = overrides::merge_into(merge_identity(&self.id), object, selected);
+        let merge = merge_into(merge_identity(&self.id), object, selected).filter(|_| is_merge);
         let merge = merge.and_then(|patch| {
             Some(Patch {
                 text: format!("{HEADER}{}", yaml::canonical(patch.as_object()?)),
@@ -186,7 +189,7 @@ impl<'a> Author<'a> {
             })
         });
         let operations = Patch {
-            text: operations_text(overrides::operations(object, selected)),
+            text: operations_text(operations(object, selected)),
             is_operations: true,
         };
         let mut listed = self
@@ -235,7 +238,7 @@ impl<'a> Author<'a> {
             self.render,
             cache,
         )?;
-        let extended = overrides::merge_into(
+        let extended = merge_into(
             patch.to_value(),
             self.render.objects[self.at].written(),
             selected,
@@ -252,7 +255,10 @@ impl<'a> Author<'a> {
             says: DesiredValue::Value(extended),
         };
         let after = text::edited(&file, &before, &[&edit]).ok();
-        Ok(after.map(|after| Files::from([(file, Some(after))])))
+        Ok(after.map(|mut after| {
+            marker::mark_patch(&file, &before, &mut after);
+            Files::from([(file, Some(after))])
+        }))
     }
 
     /// Returns the files in which our patch for the object is this one, or gone. `None` if they cannot be written.
@@ -374,7 +380,7 @@ impl<'a> Author<'a> {
             overlay.tree(),
             of,
             scope,
-            std::slice::from_ref(desired),
+            &[desired.relative_to(&render.objects[self.at])],
             cache,
         )?;
         files.extend(

@@ -4,11 +4,14 @@ use model::RepoPath;
 use serde_json::{Map, Value, json};
 
 use super::image::read;
+use super::marker;
 use super::route::{Route, Stop};
+use super::source::below;
 use super::target::{DesiredValue, Part, Written};
+use crate::kustomize::graph::Reader;
 use crate::kustomize::image_reference::ImageReference;
 use crate::kustomize::images::is_place;
-use crate::kustomize::parse::Kustomization;
+use crate::kustomize::node::{ImagePart, Site, Supplier};
 use crate::kustomize::remove::known;
 use crate::kustomize::replicas::KINDS;
 use crate::yaml::Step;
@@ -45,27 +48,54 @@ impl Route<'_, '_> {
         let (Some(before), Some(after)) = (read(old), read(wanted)) else {
             return Ok(false);
         };
-        let Some(keys) = keys_for(&before, &after) else {
-            return Ok(false);
-        };
+        let keys = keys_for(&before, &after);
         let reader = self.router.graph.get(self.router.root);
-        let existing = reader.and_then(|it| image_entry(&it.kustomization, &before.name));
+        let supplier = below(self.object.written(), way).map(|node| &node.supplier);
+        let existing = reader.and_then(|it| image_entry(it, &before.name, supplier));
         match existing {
             Some(at) => {
                 for (key, value) in keys {
                     let way = ["images"].map(|key| Step::Key(key.to_owned())).to_vec();
                     let way = [way, vec![Step::Item(at), Step::Key(key)]].concat();
                     let target = self.in_root(way, Part::Whole);
-                    self.say(target, DesiredValue::Value(value));
+                    self.say(
+                        target,
+                        value.map_or(DesiredValue::Nothing, DesiredValue::Value),
+                    );
                 }
             }
+            // No entry takes a tag away.
+            None if after.tag.is_none()
+                && after.digest.is_none()
+                && (before.tag.is_some() || before.digest.is_some()) =>
+            {
+                return Ok(false);
+            }
             None => {
+                let keys = keys
+                    .into_iter()
+                    .filter_map(|(key, value)| Some((key, value?)));
                 let name = [("name".to_owned(), Value::from(before.name.as_str()))];
                 let entry: Map<String, Value> = name.into_iter().chain(keys).collect();
                 self.put_entry("images", before.name, Value::Object(entry));
             }
         }
         Ok(true)
+    }
+
+    /// Removes the `replicas:` entry at a site if we added it. Returns whether we did.
+    pub(super) fn remove_own_count(&mut self, site: Site, way: &[Step]) -> Result<bool, Stop> {
+        if !self.router.is_writable(site) {
+            return Ok(false);
+        }
+        let (file, mut written) = self.value_at(site, way)?;
+        written.way.truncate(2);
+        let text = self.router.text(&file)?.unwrap_or_default();
+        let is_ours = marker::marked(&file, &text).contains(&marker::path_of(&written));
+        if is_ours {
+            self.say((file, written), DesiredValue::Nothing);
+        }
+        Ok(is_ours)
     }
 
     fn put_entry(&mut self, list: &str, name: String, entry: Value) {
@@ -98,32 +128,38 @@ fn is_image(kind: &str, way: &[Step]) -> bool {
     kind != "CustomResourceDefinition" && is_place(&way)
 }
 
-/// Returns the entry keys that turn one image reference into the other, or `None` if no entry can.
+/// Returns the entry keys that turn one image reference into the other; `None` for a key that the entry must not have.
 pub(super) fn keys_for(
     before: &ImageReference,
     after: &ImageReference,
-) -> Option<Vec<(String, Value)>> {
+) -> Vec<(String, Option<Value>)> {
     let mut keys = Vec::new();
-    let mut put = |key: &str, value: &str| keys.push((key.to_owned(), Value::from(value)));
+    let mut put =
+        |key: &str, value: Option<&str>| keys.push((key.to_owned(), value.map(Value::from)));
     if before.name != after.name {
-        put("newName", &after.name);
+        put("newName", Some(&after.name));
     }
     if (&before.tag, &before.digest) != (&after.tag, &after.digest) {
-        if after.tag.is_none() && after.digest.is_none() {
-            return None;
-        }
-        if let Some(tag) = &after.tag {
-            put("newTag", tag);
-        }
-        if let Some(digest) = &after.digest {
-            put("digest", digest);
-        }
+        put("newTag", after.tag.as_deref());
+        put("digest", after.digest.as_deref());
     }
-    Some(keys)
+    keys
 }
 
-/// Finds the entry for a name.
-fn image_entry(kustomization: &Kustomization, name: &str) -> Option<usize> {
-    let mut entries = kustomization.images.iter();
-    entries.position(|entry| entry.name.value == name)
+/// Finds the entry for an image: the one with its name, or else the one that renames it.
+fn image_entry(reader: &Reader, name: &str, supplier: Option<&Supplier>) -> Option<usize> {
+    let entries = &reader.kustomization.images;
+    let named = entries.iter().position(|entry| entry.name.value == name);
+    named.or_else(|| {
+        let Supplier::Image(parts) = supplier? else {
+            return None;
+        };
+        entries.iter().position(|entry| {
+            let site = entry.new_name.as_ref().map(|name| Site {
+                file: reader.file,
+                at: name.at,
+            });
+            site.is_some_and(|site| parts.name == ImagePart::Entry(site))
+        })
+    })
 }

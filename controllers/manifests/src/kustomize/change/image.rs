@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::entry::keys_for;
-use super::refuse;
 use super::route::{Route, Stop};
 use super::target::{DesiredValue, Part};
+use super::{marker, refuse};
 use crate::kustomize::image_reference::ImageReference;
 use crate::kustomize::node::{ImagePart, ImageParts, Site, Supplier};
 use crate::yaml::Step;
@@ -62,19 +62,38 @@ impl Route<'_, '_> {
             && let Some(site) = pinned
         {
             let can_rename = self.router.renames_in_entry && self.router.is_writable(site);
-            let Some(keys) = keys_for(&before, &after).filter(|_| can_rename) else {
+            let loses_version = after.tag.is_none() && after.digest.is_none();
+            if !can_rename || loses_version {
                 return self.document_image(way, wanted);
-            };
-            self.router.has_renamed_in_entry = true;
-            for (key, value) in keys {
-                let (file, mut written) = self.value_at(site, way)?;
-                written.way.pop();
-                written.way.push(Step::Key(key));
-                self.say((file, written), DesiredValue::Value(value));
             }
-            return Ok(());
+            self.router.has_renamed_in_entry = true;
+            return self.set_in_entry(site, way, keys_for(&before, &after));
         }
+        // An entry replaces tag and digest together, so it gains or loses the key of one that comes or goes.
+        let has_version = after.tag.is_some() || after.digest.is_some();
+        let is_own = match pinned {
+            Some(site) if !has_version => self.is_own_key(site, way)?,
+            Some(_) | None => false,
+        };
         for part in differing {
+            if let Some(site) = pinned.filter(|_| {
+                part.part != Part::Name && (part.supplier.is_none() || part.wanted.is_none())
+            }) {
+                if !has_version && !is_own {
+                    return Err(self.pinned(site, way)?);
+                }
+                let key = if part.part == Part::Tag {
+                    "newTag"
+                } else {
+                    "digest"
+                };
+                self.set_in_entry(
+                    site,
+                    way,
+                    vec![(key.to_owned(), part.wanted.map(Value::from))],
+                )?;
+                continue;
+            }
             match (part.supplier, &part.wanted) {
                 (Some(ImagePart::Entry(site)), Some(wanted)) => {
                     let target = self.value_at(*site, way)?;
@@ -87,16 +106,39 @@ impl Route<'_, '_> {
                     }
                     self.document_part(way, part)?;
                 }
-                (None, _) => {
-                    if let Some(site) = pinned.filter(|_| part.part != Part::Name) {
-                        // The entry would discard whatever the document specifies.
-                        return Err(self.pinned(site, way)?);
-                    }
-                    self.document_part(way, part)?;
-                }
+                (None, _) => self.document_part(way, part)?,
             }
         }
         Ok(())
+    }
+
+    /// Sets or removes keys in the entry that has a value at a site.
+    fn set_in_entry(
+        &mut self,
+        site: Site,
+        way: &[Step],
+        keys: Vec<(String, Option<Value>)>,
+    ) -> Result<(), Stop> {
+        for (key, value) in keys {
+            let (file, mut written) = self.value_at(site, way)?;
+            written.way.pop();
+            written.way.push(Step::Key(key));
+            self.say(
+                (file, written),
+                value.map_or(DesiredValue::Nothing, DesiredValue::Value),
+            );
+        }
+        Ok(())
+    }
+
+    /// Whether we added the key at a site, or its entry.
+    fn is_own_key(&mut self, site: Site, way: &[Step]) -> Result<bool, Stop> {
+        let (file, written) = self.value_at(site, way)?;
+        let text = self.router.text(&file)?.unwrap_or_default();
+        let path = marker::path_of(&written);
+        Ok(marker::marked(&file, &text)
+            .iter()
+            .any(|own| path.starts_with(own)))
     }
 
     /// Refuses a value that an entry prevents from taking effect.

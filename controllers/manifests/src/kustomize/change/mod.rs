@@ -7,7 +7,7 @@
 //!
 //! Reading order: the types here, `delta` (differences), `source` (positions of values), `route` with `image`, `list`,
 //! `entry`, `generated`, `patched` and `derived` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification),
-//! `refuse`.
+//! `refuse`. Overrides of a base: `author` with `merge_patch` and `operations`; `marker` and `unneeded` (undoing them).
 
 mod author;
 mod delta;
@@ -16,7 +16,10 @@ mod entry;
 mod generated;
 mod image;
 mod list;
-mod overrides;
+mod marker;
+mod merge_patch;
+mod normalizer;
+mod operations;
 mod patched;
 mod refuse;
 mod route;
@@ -26,6 +29,7 @@ mod target;
 mod tests;
 mod text;
 mod trial;
+mod unneeded;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -35,6 +39,7 @@ use serde_json::Value;
 
 use super::cache::Cache;
 use super::issue::BuildError;
+use super::load::Loader;
 use super::node::Supplier;
 use super::overlay::Overlay;
 use super::{PatchMode, Render, Rendered, build_with, gave_up};
@@ -43,6 +48,7 @@ use route::Router;
 use target::{DesiredValue, Edit};
 use trial::{Expected, Trial};
 
+pub use normalizer::Normalizer;
 pub(crate) use refuse::supplied;
 pub(crate) use source::way_in;
 
@@ -57,7 +63,7 @@ pub struct ObjectKey {
 }
 
 /// The desired state of one object.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone)]
 pub struct DesiredChange {
     /// The object to change; each may appear only once.
     pub object: ObjectKey,
@@ -65,6 +71,18 @@ pub struct DesiredChange {
     pub wanted: Value,
     /// Whether the document should include the namespace if it is edited for another reason; `None` leaves it as is.
     pub names_namespace: Option<bool>,
+    /// Which other renders mean the same to the API server.
+    pub normalizer: Normalizer,
+}
+
+impl DesiredChange {
+    /// Returns the change in the form that is closest to another render of the object.
+    pub(crate) fn relative_to(&self, object: &Rendered) -> Self {
+        let mut change = self.clone();
+        self.normalizer
+            .apply(&object.node.to_value(), &mut change.wanted);
+        change
+    }
 }
 
 /// The files to write and the objects that were refused.
@@ -129,13 +147,16 @@ pub(crate) fn change_render(
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     // A panic in the build must not take the process down.
-    let change = || match scope {
-        (writable, PatchMode::Author) => {
-            route_or_author(tree, of, writable, desired_changes, cache)
-        }
-        (_, PatchMode::ReadOnly | PatchMode::Edit) => {
-            route_changes(tree, of, scope, desired_changes, cache)
-        }
+    let change = || {
+        let changed = match scope {
+            (writable, PatchMode::Author) => {
+                route_or_author(tree, of, writable, desired_changes, cache)
+            }
+            (_, PatchMode::ReadOnly | PatchMode::Edit) => {
+                route_changes(tree, of, scope, desired_changes, cache)
+            }
+        }?;
+        unneeded::remove(tree, of, desired_changes, changed, cache)
     };
     catch_unwind(AssertUnwindSafe(change)).unwrap_or_else(|_| Err(gave_up(of.0).into()))
 }
@@ -270,7 +291,15 @@ fn route_or_retry(
         routes: &routes,
         cache,
     };
-    let settled = trial.settle(components(&routes))?;
+    let mut settled = trial.settle(components(&routes))?;
+    for (path, after) in &mut settled.files {
+        if marker::is_kustomization(path) {
+            marker::mark_entries(
+                &Loader::new(tree, cache).bytes(path)?.unwrap_or_default(),
+                after,
+            );
+        }
+    }
     refused.extend(settled.refused);
     in_entries.retain(|index| refused.contains_key(index));
     if !in_entries.is_empty() {

@@ -1,70 +1,11 @@
-//! The content of an authored patch: differences as a strategic merge, or as JSON 6902 operations.
+//! The content of an authored patch as JSON 6902 operations.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::delta::{Delta, Difference, Item};
 use super::source::below;
-use crate::kustomize::merge::merge_keys;
 use crate::kustomize::node::{Content, Node};
 use crate::yaml::Step;
-
-/// Adds differences of an object to a strategic-merge patch. Returns `None` if one is in a list without a merge key, or
-/// changes which items a list has: merging would copy or reorder that list.
-pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>]) -> Option<Value> {
-    let (api_version, kind) = (
-        object.get("apiVersion")?.as_str()?,
-        object.get("kind")?.as_str()?,
-    );
-    for delta in deltas {
-        let value = match &delta.difference {
-            Difference::Other(_, value) | Difference::Added(value) => Value::clone(value),
-            // Kustomize tracks names in annotations of its own, which a null would remove too.
-            Difference::Removed(all) if matches!(&delta.way[..], [Step::Key(top), Step::Key(key)] if top == "metadata" && key == "annotations") => {
-                all.fields()?
-                    .keys()
-                    .map(|key| (key.clone(), Value::Null))
-                    .collect()
-            }
-            Difference::Removed(_) => Value::Null,
-            Difference::Items(..) => return None,
-        };
-        let mut keys = merge_keys(api_version, kind, &delta.way)?.into_iter();
-        let mut slot = &mut patch;
-        for (depth, step) in delta.way.iter().enumerate() {
-            slot = match step {
-                Step::Key(key) => or_empty(slot, json!({}))
-                    .as_object_mut()?
-                    .entry(key)
-                    .or_insert(Value::Null),
-                Step::Item(_) => {
-                    let item = below(object, &delta.way[..=depth])?;
-                    let identity = keys
-                        .next()?
-                        .iter()
-                        .filter_map(|key| Some((key.clone(), item.get(key)?.to_value())));
-                    let identity: Map<String, Value> = identity.collect();
-                    let items = or_empty(slot, json!([])).as_array_mut()?;
-                    let is_same =
-                        |item: &Value| identity.iter().all(|(key, value)| item[key] == *value);
-                    let at = items.iter().position(is_same).unwrap_or(items.len());
-                    if at == items.len() {
-                        items.push(Value::Object(identity));
-                    }
-                    &mut items[at]
-                }
-            };
-        }
-        *slot = value;
-    }
-    Some(patch)
-}
-
-fn or_empty(slot: &mut Value, empty: Value) -> &mut Value {
-    if slot.is_null() {
-        *slot = empty;
-    }
-    slot
-}
 
 /// Returns differences of an object as operations. Each list item on the way is tested first, so that a base that
 /// reorders its list breaks the build instead of having another item changed.

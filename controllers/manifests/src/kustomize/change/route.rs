@@ -273,6 +273,11 @@ impl Route<'_, '_> {
             Difference::Other(node, wanted) => self.other(way, node, wanted),
             Difference::Added(wanted) => self.added(way, wanted),
             Difference::Removed(node) => {
+                if let Supplier::Replicas(site) = node.supplier
+                    && self.remove_own_count(site, way)?
+                {
+                    return Ok(());
+                }
                 self.check_owned(node, way, true)?;
                 let written = self.target(way)?;
                 self.say(written, DesiredValue::Nothing);

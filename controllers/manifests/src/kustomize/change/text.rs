@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use model::{Location, RepoPath};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::delta::spelled;
 use super::target::{DesiredValue, Edit, FileLocation, Part, Placed, Written};
@@ -152,7 +152,16 @@ fn say(value: &mut Value, way: &[Step], part: &Part, says: &DesiredValue) -> Opt
     }
     if let (DesiredValue::Nothing, Part::Whole) = (says, part) {
         let (last, above) = way.split_last()?;
-        return remove(find(value, above)?, last);
+        remove(find(value, above)?, last)?;
+        // Empty labels, annotations and `replicas:` do not stay.
+        if let [parents @ .., Step::Key(key)] = above
+            && (matches!(parents, [] if key == "replicas")
+                || matches!(parents, [.., Step::Key(parent)] if parent == "metadata"))
+            && find(value, above).is_some_and(|it| *it == json!({}) || *it == json!([]))
+        {
+            find(value, parents)?.as_object_mut()?.remove(key);
+        }
+        return Some(());
     }
     let value = make(value, way)?;
     match (says, part) {
@@ -185,7 +194,7 @@ fn say(value: &mut Value, way: &[Step], part: &Part, says: &DesiredValue) -> Opt
     Some(())
 }
 
-fn find<'v>(value: &'v mut Value, way: &[Step]) -> Option<&'v mut Value> {
+pub(super) fn find<'v>(value: &'v mut Value, way: &[Step]) -> Option<&'v mut Value> {
     way.iter().try_fold(value, |value, step| match step {
         Step::Key(key) => value.get_mut(key),
         Step::Item(at) => value.get_mut(*at),
@@ -207,7 +216,7 @@ fn make<'v>(value: &'v mut Value, way: &[Step]) -> Option<&'v mut Value> {
 
 fn remove(value: &mut Value, step: &Step) -> Option<()> {
     match step {
-        Step::Key(key) => value.as_object_mut()?.remove(key).map(drop),
+        Step::Key(key) => value.as_object_mut().map(|fields| drop(fields.remove(key))),
         Step::Item(at) => {
             let items = value.as_array_mut()?;
             (*at < items.len()).then(|| drop(items.remove(*at)))

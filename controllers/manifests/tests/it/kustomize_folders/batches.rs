@@ -79,7 +79,7 @@ fn the_last_object_may_go_while_one_comes() {
     assert_eq!(after.text("apps/a.yaml"), bare("a", "z"));
     let mut bed = bed;
     bed.apply(&[removal("a")]);
-    assert_eq!(bed.text(ROOT), "namespace: demo\nresources: []\n");
+    assert_eq!(bed.text(ROOT), "namespace: demo\n");
     bed.mirror(&config("a", "x"));
     assert_eq!(bed.text("apps/a.yaml"), bare("a", "x"));
 }

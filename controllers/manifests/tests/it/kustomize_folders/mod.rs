@@ -11,6 +11,7 @@ mod batches;
 mod copied;
 mod encrypted;
 mod generations;
+mod keyed_lists;
 mod namespaces;
 mod nested;
 mod open_builds;
@@ -18,6 +19,7 @@ mod patches;
 mod prefixes;
 mod spelling;
 mod substitutions;
+mod undo;
 mod unread;
 
 use crate::support::{Bed, id};

@@ -88,10 +88,7 @@ fn a_field_of_a_base_becomes_a_patch_that_goes_when_the_value_returns() {
     bed.mirror(&config("a", "z"));
     assert_eq!(
         bed.text(ROOT),
-        OVERLAY.replace(
-            "resources",
-            "patches:\n- path: configmap-a-patch.yaml\nresources"
-        )
+        format!("{OVERLAY}patches:\n- path: configmap-a-patch.yaml\n")
     );
     assert_eq!(
         bed.text("apps/configmap-a-patch.yaml"),
@@ -158,7 +155,13 @@ fn an_existing_patch_of_the_object_is_extended() {
     let mut bed =
         overlay(PatchMode::Author, "patches:\n- path: p.yaml\n").with("apps/p.yaml", patch);
     let live = config("a", "z").replace("  name: a\n", "  name: a\n  labels: {team: a}\n");
-    assert_eq!(bed.mirror(&live), ["+data:", "+  key: z"]);
+    assert_eq!(
+        bed.mirror(&live),
+        [
+            "+data: # GitOps Reverser removes this when it is no longer needed",
+            "+  key: z"
+        ]
+    );
 }
 
 #[test]

@@ -311,11 +311,12 @@ fn an_edit_of_an_image_changes_the_keys_that_its_entry_has() {
             format!("+  digest: {}", digest('2'))
         ]
     );
-    // A tag has no key there, and what the document says does not count.
-    let refusal = bed.refused(&image("reg.test/web:2"));
-    let at = refusal.at.unwrap();
-    assert_eq!(at.path.as_str(), ROOT);
-    assert_eq!(at.line, Some(line_of(bed.text(ROOT), "digest")));
+    let pinned = format!("reg.test/web:2@{}", digest('2'));
+    assert_eq!(bed.mirror(&image(&pinned)), ["+  newTag: \"2\""]);
+    assert_eq!(
+        bed.mirror(&image("reg.test/web:2")),
+        [format!("-  digest: {}", digest('2'))]
+    );
     assert_eq!(bed.text("apps/web.yaml"), WEB);
 
     let mut bed = entry("  newName: mirror.test/web # near\n  newTag: '3'\n");

@@ -27,7 +27,7 @@ fn only_what_differs_reaches_the_document() {
         (
             "/spec/template/spec/containers/new",
             json!({"name": "side", "image": "s:1"}),
-            vec!["d.yaml +- image: s:1", "d.yaml +name: side"],
+            vec!["d.yaml +- name: side", "d.yaml +image: s:1"],
         ),
         (
             "/spec/template/spec/containers/0/args",
@@ -117,7 +117,7 @@ fn what_a_patch_adds_is_not_copied() {
             &files,
             &[("web", new, json!({"name": "third", "image": "t:1"}))]
         ),
-        ["d.yaml +- image: t:1", "d.yaml +name: third"]
+        ["d.yaml +- name: third", "d.yaml +image: t:1"]
     );
     assert_eq!(
         refusals(

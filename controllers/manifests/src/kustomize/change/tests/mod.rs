@@ -76,6 +76,7 @@ fn desired_changes(files: &FilesInMemory, sets: &[Set<'_>]) -> Vec<DesiredChange
                     object: key,
                     wanted: object.node.to_value(),
                     names_namespace: None,
+                    normalizer: Normalizer::default(),
                 });
                 &mut desired_changes.last_mut().unwrap().wanted
             }

@@ -119,12 +119,7 @@ fn chained_entries_each_keep_their_part() {
 fn what_an_entry_cannot_say_is_refused() {
     let tag = own("images:\n  - name: nginx\n    newTag: '2'\n");
     let digest = own("images:\n  - name: nginx\n    digest: sha256:ab\n");
-    for (files, image) in [
-        (&tag, "nginx"),
-        (&tag, "nginx:2@sha256:cd"),
-        (&digest, "nginx:2"),
-        (&digest, "nginx"),
-    ] {
+    for (files, image) in [(&tag, "nginx"), (&digest, "nginx")] {
         assert_eq!(
             refusals(files, &[("web", IMAGE, json!(image))]),
             ["web: kustomize-render-refused app/kustomization.yaml:4"],
@@ -185,8 +180,8 @@ fn what_a_base_says_is_overridden_in_the_overlay() {
         edits(&plain, &[("web", REPLICAS, json!(4))]),
         [
             "kustomization.yaml +replicas:",
-            "kustomization.yaml +- count: 4",
-            "kustomization.yaml +name: web"
+            "kustomization.yaml +- name: web # GitOps Reverser removes this when it is no longer needed",
+            "kustomization.yaml +count: 4"
         ]
     );
     // The base says no count for this one.
@@ -196,7 +191,7 @@ fn what_a_base_says_is_overridden_in_the_overlay() {
         edits(&plain, &both("nginx:1.27")),
         [
             "kustomization.yaml +images:",
-            "kustomization.yaml +- name: nginx",
+            "kustomization.yaml +- name: nginx # GitOps Reverser removes this when it is no longer needed",
             "kustomization.yaml +newTag: \"1.27\""
         ]
     );
@@ -204,9 +199,9 @@ fn what_a_base_says_is_overridden_in_the_overlay() {
         edits(&plain, &both("mirror/nginx@sha256:ab")),
         [
             "kustomization.yaml +images:",
-            "kustomization.yaml +- digest: sha256:ab",
-            "kustomization.yaml +name: nginx",
-            "kustomization.yaml +newName: mirror/nginx"
+            "kustomization.yaml +- name: nginx # GitOps Reverser removes this when it is no longer needed",
+            "kustomization.yaml +newName: mirror/nginx",
+            "kustomization.yaml +digest: sha256:ab"
         ]
     );
     assert_eq!(
@@ -234,6 +229,8 @@ fn what_a_base_says_is_overridden_in_the_overlay() {
     );
     assert_eq!(
         edits(&named, &both("mirror:3")),
-        ["kustomization.yaml +newTag: '3'"]
+        [
+            "kustomization.yaml +newTag: '3' # GitOps Reverser removes this when it is no longer needed"
+        ]
     );
 }

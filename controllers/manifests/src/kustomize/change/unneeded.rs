@@ -1,0 +1,189 @@
+//! Removes marked overrides that an edit has made unnecessary, so that later changes of the base reach the folder.
+//!
+//! An override is unnecessary if the build without it gives the same objects.
+
+use model::{FileTree, FolderPath, RepoPath};
+use serde_json::Value;
+
+use super::author::Files;
+use super::delta::Steps;
+use super::marker::{self, at, children};
+use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
+use super::{Changed, DesiredChange, in_place, position, text};
+use crate::encoding;
+use crate::kustomize::load::Loader;
+use crate::kustomize::overlay::Overlay;
+use crate::kustomize::{BuildError, Cache, Render, build_with};
+use crate::yaml::Step;
+
+/// Removes what is no longer needed from the changed files.
+pub(super) fn remove(
+    tree: FileTree<'_>,
+    (root, render): (&FolderPath, &Render),
+    desired_changes: &[DesiredChange],
+    mut changed: Changed,
+    cache: &mut Cache,
+) -> Result<Changed, BuildError> {
+    let has_landed =
+        |desired: &&DesiredChange| changed.landed.iter().any(|(key, _)| *key == desired.object);
+    let landed = desired_changes.iter().filter(has_landed);
+    let landed = landed.filter_map(|desired| Some((position(render, &desired.object)?, desired)));
+    let check = Check {
+        tree,
+        root,
+        render,
+        landed: landed.collect(),
+    };
+    for file in changed.files.keys().cloned().collect::<Vec<_>>() {
+        let before = Loader::new(tree, cache).bytes(&file)?.unwrap_or_default();
+        for chain in candidates(&file, &before, &changed.files[&file]) {
+            for path in chain {
+                let Some(shorter) = without(&file, &changed.files[&file], &path) else {
+                    break;
+                };
+                let longer = changed.files.insert(file.clone(), shorter);
+                if !check.holds(&changed, cache)? {
+                    changed
+                        .files
+                        .extend(longer.map(|bytes| (file.clone(), bytes)));
+                    break;
+                }
+            }
+        }
+    }
+    Ok(changed)
+}
+
+/// Returns what to try removing, from the end of the file so that positions stay valid. Each chain leads from a changed
+/// value up to its marker, and ends at the first value that is needed.
+fn candidates(file: &RepoPath, before: &[u8], after: &[u8]) -> Vec<Vec<Steps>> {
+    let (Some(before), Some(after)) = (encoding::decode(before), encoding::decode(after)) else {
+        return Vec::new();
+    };
+    let mut marked = marker::marked(file, &after);
+    if marked.is_empty() {
+        return Vec::new();
+    }
+    marked.sort();
+    let (old, new) = (
+        marker::expanded(file, &before),
+        marker::expanded(file, &after),
+    );
+    let mut chains = Vec::new();
+    for own in marked.into_iter().rev() {
+        let (Some(old), Some(new)) = (at(&old, &own), at(&new, &own)) else {
+            continue;
+        };
+        let mut paths = Vec::new();
+        changes(old, new, &mut own.clone(), &mut paths);
+        // An item that only names something keeps the order for another one.
+        if paths.is_empty() && !is_placeholder(new) {
+            continue;
+        }
+        let inner = paths.into_iter().rev().filter(|path| *path != own);
+        chains.extend(inner.map(|path| {
+            (own.len() + 1..=path.len())
+                .rev()
+                .map(|length| path[..length].to_vec())
+                .collect()
+        }));
+        chains.push(vec![own]);
+    }
+    chains
+}
+
+fn is_placeholder(value: &Value) -> bool {
+    matches!(children(value)[..], [(Step::Key(_), only)] if children(only).is_empty())
+}
+
+/// Collects the paths of the values that changed, and of those that lost a part.
+fn changes(old: &Value, new: &Value, path: &mut Steps, found: &mut Vec<Steps>) {
+    if old == new {
+        return;
+    }
+    let below = children(new);
+    if below.is_empty() || below.len() < children(old).len() {
+        found.push(path.clone());
+    }
+    for (step, value) in below {
+        let old = at(old, std::slice::from_ref(&step)).unwrap_or(&Value::Null);
+        path.push(step);
+        changes(old, value, path, found);
+        path.pop();
+    }
+}
+
+/// Returns the file without a value. A list of a kustomization goes with its last entry.
+fn without(file: &RepoPath, content: &[u8], path: &[Step]) -> Option<Vec<u8>> {
+    let all = marker::expanded(file, &encoding::decode(content)?);
+    at(&all, path)?;
+    let is_last_entry = path.len() == 3
+        && marker::is_kustomization(file)
+        && children(at(&all, &path[..2])?).len() == 1;
+    let [Step::Item(document), way @ ..] = (if is_last_entry { &path[..2] } else { path }) else {
+        return None;
+    };
+    let written = Written {
+        document: *document,
+        way: way.to_vec(),
+        part: Part::Whole,
+    };
+    let target = Target {
+        file: file.clone(),
+        place: FileLocation::Value(written),
+    };
+    text::edited(
+        file,
+        content,
+        &[&Edit {
+            target,
+            says: DesiredValue::Nothing,
+        }],
+    )
+    .ok()
+}
+
+/// What a build has to give.
+struct Check<'c> {
+    tree: FileTree<'c>,
+    root: &'c FolderPath,
+    /// The build before the edit.
+    render: &'c Render,
+    /// The changed objects, with their positions in it.
+    landed: Vec<(usize, &'c DesiredChange)>,
+}
+
+impl Check<'_> {
+    fn holds(&self, changed: &Changed, cache: &mut Cache) -> Result<bool, BuildError> {
+        let written = changed
+            .files
+            .iter()
+            .map(|(path, bytes)| (path.clone(), Some(bytes.clone())));
+        let files: Files = written
+            .chain(changed.removed.iter().map(|path| (path.clone(), None)))
+            .collect();
+        let overlay = Overlay::new(self.tree, &files);
+        let after = match build_with(overlay.tree(), self.root, cache) {
+            Ok(after) => after,
+            Err(BuildError::Refused(_)) => return Ok(false),
+            Err(error) => return Err(error),
+        };
+        let mut pairs = self.render.objects.iter().zip(&after.objects).enumerate();
+        Ok(self.render.objects.len() == after.objects.len()
+            && self
+                .render
+                .unrendered
+                .difference(&after.unrendered)
+                .is_none()
+            && pairs.all(|(at, (old, new))| {
+                match self.landed.iter().find(|(landed, _)| *landed == at) {
+                    Some((_, desired)) => new.agrees_with(&in_place(
+                        &desired.relative_to(new).wanted,
+                        new,
+                        &desired.object,
+                    )),
+                    None => old.stable_id() == new.stable_id() && new.is_unchanged_since(old),
+                }
+            }))
+    }
+}

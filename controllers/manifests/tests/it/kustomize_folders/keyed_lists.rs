@@ -1,0 +1,63 @@
+//! Overrides of items in lists with a merge key.
+
+use manifests::kustomize::PatchMode;
+use serde_json::{Value, json};
+
+use super::{ROOT, built};
+use crate::support::{Bed, changed_lines};
+
+const PATCH: &str = "apps/deployment-web-patch.yaml";
+
+/// A Deployment whose second init container has these variables, given as `NAME=value`.
+fn deployment(variables: &str) -> String {
+    let variables = variables.split(' ').filter_map(|it| it.split_once('='));
+    let env: Vec<Value> = variables
+        .map(|(name, value)| json!({"name": name, "value": value}))
+        .collect();
+    let pod = json!({"initContainers": [{"name": "first", "image": "a:1"}, {"name": "second", "image": "b:1", "env": env}]});
+    let metadata = json!({"name": "web", "namespace": "demo"});
+    let object = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {"template": {"spec": pod}}});
+    manifests::yaml::canonical(object.as_object().unwrap())
+}
+
+fn overlay(variables: &str) -> Bed {
+    let mut bed = Bed::new()
+        .with("base/kustomization.yaml", "resources: [web.yaml]\n")
+        .with("base/web.yaml", &deployment(variables))
+        .with(ROOT, "resources:\n- ../base\n");
+    bed.policy.kustomize.patches = PatchMode::Author;
+    bed
+}
+
+#[test]
+fn a_variable_is_patched_by_name_and_survives_a_new_one_in_the_base() {
+    for (live, after_base_change) in [
+        ("A=a B=b C=new", "C=new N=n A=a B=b"),
+        ("A=a B=b C=c D=d", "D=d N=n A=a B=b C=c"),
+        ("A=a C=c", "N=n A=a C=c"),
+        ("A=a B=b C=$(B)", "B=b C=$(B) N=n A=a"),
+    ] {
+        let start = overlay("A=a B=b C=c");
+        let mut bed = start.clone();
+        bed.mirror(&deployment(live));
+        assert!(bed.find(PATCH).is_some(), "{live}: {:?}", bed.paths());
+        let later = bed
+            .clone()
+            .with("base/web.yaml", &deployment("N=n A=a B=b C=c"));
+        assert_eq!(
+            built(&later),
+            manifests::yaml::values(&deployment(after_base_change)).unwrap(),
+            "{live}"
+        );
+        bed.mirror(&deployment("A=a B=b C=c"));
+        assert_eq!(changed_lines(&start, &bed), [""; 0], "{live}");
+    }
+}
+
+#[test]
+fn the_order_of_variables_is_written_only_if_a_reference_depends_on_it() {
+    let mut bed = Bed::new().with("apps/web.yaml", &deployment("A=a B=$(A) C=c"));
+    assert_eq!(bed.mirror(&deployment("C=c A=a B=$(A)")), [""; 0]);
+    bed.mirror(&deployment("B=$(A) A=a C=c"));
+    assert_eq!(bed.text("apps/web.yaml"), deployment("B=$(A) A=a C=c"));
+}

@@ -1,0 +1,140 @@
+//! Overrides that we add go when the live change is undone; a person's stay.
+
+use manifests::kustomize::PatchMode;
+
+use super::{ROOT, WEB, config, web};
+use crate::support::{Bed, changed_lines};
+
+const OVERLAY: &str = "namespace: demo\nresources:\n- ../base\n";
+const MARKER: &str = " # GitOps Reverser removes this when it is no longer needed";
+
+fn overlay(base: &str, more: &str) -> Bed {
+    Bed::new()
+        .with("base/kustomization.yaml", "resources: [web.yaml]\n")
+        .with("base/web.yaml", base)
+        .with(ROOT, &format!("{OVERLAY}{more}"))
+}
+
+/// Mirrors some states, and asserts that the last one restores the files.
+fn assert_restored(start: &Bed, states: &[String]) {
+    let mut bed = start.clone();
+    for state in states {
+        assert_ne!(bed.mirror(state), [""; 0], "{state}");
+    }
+    assert_eq!(changed_lines(start, &bed), [""; 0], "{states:?}");
+}
+
+#[test]
+fn new_entries_are_marked_and_start_with_their_name() {
+    let mut bed = overlay(WEB, "");
+    bed.mirror(&web(3, "nginx:v2"));
+    assert_eq!(
+        bed.text(ROOT),
+        format!(
+            "{OVERLAY}images:\n- name: nginx{MARKER}\n  newTag: v2\nreplicas:\n- name: web{MARKER}\n  count: 3\n"
+        )
+    );
+}
+
+#[test]
+fn our_image_entry_goes_whatever_the_images_look_like() {
+    let images = ["nginx", "nginx:v1", "nginx@sha256:aa", "nginx:v1@sha256:aa"];
+    let trials = [
+        "nginx:v2",
+        "nginx@sha256:bb",
+        "nginx:v2@sha256:bb",
+        "host:5000/other:v2",
+    ];
+    for more in ["", "images:\n- name: unrelated\n  newTag: v9 # pinned\n"] {
+        for image in images {
+            let start = overlay(&WEB.replace("nginx:1.0", image), more);
+            for (first, second) in trials.iter().zip(trials.iter().rev()) {
+                assert_restored(&start, &[web(1, first), web(1, image)]);
+                assert_restored(&start, &[web(1, first), web(1, second), web(1, image)]);
+            }
+        }
+    }
+}
+
+#[test]
+fn our_replicas_entry_goes_also_if_the_base_has_no_count() {
+    let states = [web(3, "nginx:1.0"), web(1, "nginx:1.0")];
+    assert_restored(&overlay(WEB, ""), &states);
+    let without = |text: &str| text.replace("  replicas: 1\n", "");
+    assert_restored(&overlay(&without(WEB), ""), &states);
+    assert_restored(
+        &overlay(&without(WEB), ""),
+        &[states[0].clone(), without(&states[1])],
+    );
+}
+
+#[test]
+fn a_persons_pin_stays_although_it_equals_the_base() {
+    let pins = "images:\n- name: nginx\n  newTag: \"1.0\"\nreplicas:\n- name: web\n  count: 1\n";
+    for trial in ["nginx:1.1", "nginx:1.0@sha256:aa", "other:1.0"] {
+        assert_restored(&overlay(WEB, pins), &[web(2, trial), web(1, "nginx:1.0")]);
+    }
+}
+
+#[test]
+fn an_entry_without_its_marker_is_the_persons() {
+    let mut bed = overlay(WEB, "");
+    bed.mirror(&web(1, "nginx:1.1"));
+    let taken_over = bed.text(ROOT).replace(MARKER, "");
+    bed.put(ROOT, &taken_over);
+    bed.mirror(&web(1, "nginx:1.0"));
+    assert_eq!(bed.text(ROOT), taken_over.replace("1.1", "1.0"));
+}
+
+#[test]
+fn a_tag_that_we_add_to_a_persons_entry_goes() {
+    let start = overlay(WEB, "images:\n- name: nginx\n  newName: mirror/nginx\n");
+    assert_restored(
+        &start,
+        &[web(1, "mirror/nginx:1.1"), web(1, "mirror/nginx:1.0")],
+    );
+}
+
+#[test]
+fn what_we_add_to_a_persons_patch_goes() {
+    let base = format!("{WEB}        resources:\n          limits: {{cpu: 0.5, memory: 1Gi}}\n");
+    let live = |cpu: &str, memory: &str, policy: &str| {
+        let limits =
+            format!("        resources:\n          limits: {{cpu: '{cpu}', memory: {memory}}}\n");
+        format!(
+            "{}{limits}        imagePullPolicy: {policy}\n",
+            web(2, "nginx:1.0")
+        )
+    };
+    let states = [
+        live("1", "2Gi", "Always"),
+        live("500m", "2Gi", "IfNotPresent"),
+        live("500m", "1Gi", "IfNotPresent"),
+    ];
+    let patch =
+        "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\nspec:\n  replicas: 2\n";
+    let inline = format!(
+        "patches:\n- patch: |\n    {}\n",
+        patch.trim_end().replace('\n', "\n    ")
+    );
+    for more in [
+        "patches:\n- path: p.yaml\n",
+        &inline,
+        "replicas:\n- {name: web, count: 2}\n",
+    ] {
+        let mut start = overlay(&base, more);
+        if more.contains("p.yaml") {
+            start.put("apps/p.yaml", patch);
+        }
+        start.policy.kustomize.patches = PatchMode::Author;
+        assert_restored(&start, &states);
+    }
+}
+
+#[test]
+fn our_merging_generator_goes() {
+    let base = "configMapGenerator:\n- name: a\n  literals: [key=x]\ngeneratorOptions: {disableNameSuffixHash: true}\n";
+    let mut start = overlay(WEB, "").with("base/kustomization.yaml", base);
+    start.policy.kustomize.patches = PatchMode::Author;
+    assert_restored(&start, &[config("a", "other"), config("a", "x")]);
+}
