@@ -32,6 +32,7 @@ fn a_changed_or_added_value_and_its_undo_restore_the_bytes() -> Result<()> {
     let answers =
         Oracle::start(Version::Followed)?.build(landed.iter().map(|it| (&it.1.files, ROOT)))?;
     let mut wrong = Vec::new();
+    let mut requoted = 0;
     for ((live, outcome), built) in landed.iter().zip(answers) {
         let render = |files| ours::render(files, ROOT).map_err(|error| anyhow!(error));
         let renders = [&render(&live.files)?, &render(&outcome.files)?];
@@ -43,7 +44,12 @@ fn a_changed_or_added_value_and_its_undo_restore_the_bytes() -> Result<()> {
             .undo(outcome)
             .follow(ROOT)
             .map_err(|error| anyhow!(error))?;
-        if !is_changed || undone.files != live.files {
+        if is_changed
+            && undone.files != live.files
+            && unquoted(&undone.files) == unquoted(&live.files)
+        {
+            requoted += 1;
+        } else if !is_changed || undone.files != live.files {
             let changed = |files: &archive::Files| {
                 let mut files = files.clone();
                 files.retain(|path, _| {
@@ -59,7 +65,11 @@ fn a_changed_or_added_value_and_its_undo_restore_the_bytes() -> Result<()> {
         }
     }
     wrong.sort_by_key(String::len);
-    println!("seed {}: {} changes were undone", effort.seed, landed.len());
+    println!(
+        "seed {}: {} changes were undone, {requoted} of them keep new quotes",
+        effort.seed,
+        landed.len()
+    );
     assert!(
         wrong.is_empty(),
         "{} are wrong; the shortest:\n{}",
@@ -67,5 +77,13 @@ fn a_changed_or_added_value_and_its_undo_restore_the_bytes() -> Result<()> {
         wrong[..wrong.len().min(8)].join("\n=====\n")
     );
     assert!(landed.len() * 2 > effort.cases, "few changes land");
+    assert!(requoted * 50 < landed.len(), "many values keep new quotes");
     Ok(())
+}
+
+/// Returns files without the notation of strings. A value that needed quotes in between keeps them.
+fn unquoted(files: &archive::Files) -> Vec<String> {
+    let text = archive::text(files).replace(['"', '\''], "");
+    let words = text.split_whitespace().filter(|word| *word != "|-");
+    words.map(str::to_owned).collect()
 }

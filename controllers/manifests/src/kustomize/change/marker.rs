@@ -232,7 +232,8 @@ fn counterpart<'v>(old: &'v Value, step: &Step, value: &Value) -> Option<&'v Val
             let mut candidates = in_place
                 .into_iter()
                 .chain(old.as_array().into_iter().flatten());
-            candidates.find(|item| name(item) == wanted)
+            let unnamed = in_place.filter(|item| name(item).is_none());
+            candidates.find(|item| name(item) == wanted).or(unnamed)
         }
         _ => in_place,
     }

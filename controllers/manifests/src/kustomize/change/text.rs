@@ -153,13 +153,10 @@ fn say(value: &mut Value, way: &[Step], part: &Part, says: &DesiredValue) -> Opt
     if let (DesiredValue::Nothing, Part::Whole) = (says, part) {
         let (last, above) = way.split_last()?;
         remove(find(value, above)?, last)?;
-        // Empty labels, annotations and `replicas:` do not stay.
-        if let [parents @ .., Step::Key(key)] = above
-            && (matches!(parents, [] if key == "replicas")
-                || matches!(parents, [.., Step::Key(parent)] if parent == "metadata"))
-            && find(value, above).is_some_and(|it| *it == json!({}) || *it == json!([]))
+        // The list goes with its last entry.
+        if matches!(above, [Step::Key(key)] if key == "replicas") && value["replicas"] == json!([])
         {
-            find(value, parents)?.as_object_mut()?.remove(key);
+            value.as_object_mut()?.remove("replicas");
         }
         return Some(());
     }

@@ -1,9 +1,10 @@
 //! Removes marked overrides that an edit has made unnecessary, so that later changes of the base reach the folder.
 //!
-//! An override is unnecessary if the build without it gives the same objects.
+//! An override is unnecessary if the build without it gives the same objects. So is a mapping that the edit has emptied,
+//! if the build creates it anyway.
 
 use model::{FileTree, FolderPath, RepoPath};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::author::Files;
 use super::delta::Steps;
@@ -36,13 +37,20 @@ pub(super) fn remove(
     };
     for file in changed.files.keys().cloned().collect::<Vec<_>>() {
         let before = Loader::new(tree, cache).bytes(&file)?.unwrap_or_default();
-        for chain in candidates(&file, &before, &changed.files[&file]) {
+        let after = &changed.files[&file];
+        let overrides = candidates(&file, &before, after)
+            .into_iter()
+            .map(|chain| (chain, true));
+        let emptied = emptied(&file, &before, after)
+            .into_iter()
+            .map(|chain| (chain, false));
+        for (chain, is_override) in overrides.chain(emptied).collect::<Vec<_>>() {
             for path in chain {
                 let Some(shorter) = without(&file, &changed.files[&file], &path) else {
                     break;
                 };
                 let longer = changed.files.insert(file.clone(), shorter);
-                if !check.holds(&changed, cache)? {
+                if !check.holds(&changed, is_override, cache)? {
                     changed
                         .files
                         .extend(longer.map(|bytes| (file.clone(), bytes)));
@@ -90,6 +98,41 @@ fn candidates(file: &RepoPath, before: &[u8], after: &[u8]) -> Vec<Vec<Steps>> {
         chains.push(vec![own]);
     }
     chains
+}
+
+/// Returns a chain for each mapping that an edit has emptied: it, and the parents that hold nothing else.
+fn emptied(file: &RepoPath, before: &[u8], after: &[u8]) -> Vec<Vec<Steps>> {
+    let count = |bytes: &[u8]| bytes.windows(2).filter(|pair| pair == b"{}").count();
+    let texts = (count(after) > count(before))
+        .then(|| encoding::decode(before).zip(encoding::decode(after)));
+    let Some((before, after)) = texts.flatten() else {
+        return Vec::new();
+    };
+    let new = marker::expanded(file, &after);
+    let mut paths = Vec::new();
+    changes(
+        &marker::expanded(file, &before),
+        &new,
+        &mut Steps::new(),
+        &mut paths,
+    );
+    paths.retain(|path| {
+        at(&new, path)
+            .and_then(Value::as_object)
+            .is_some_and(Map::is_empty)
+    });
+    let holds_little = |path: &Steps| {
+        matches!(path.last(), Some(Step::Key(_)))
+            && at(&new, path).is_some_and(|it| children(it).len() < 2)
+    };
+    let chain = |path: Steps| {
+        (1..=path.len())
+            .rev()
+            .map(|length| path[..length].to_vec())
+            .take_while(holds_little)
+            .collect()
+    };
+    paths.into_iter().map(chain).collect()
 }
 
 fn is_placeholder(value: &Value) -> bool {
@@ -154,7 +197,13 @@ struct Check<'c> {
 }
 
 impl Check<'_> {
-    fn holds(&self, changed: &Changed, cache: &mut Cache) -> Result<bool, BuildError> {
+    /// With `is_normalized`, values may differ from the desired ones if they mean the same to the API server.
+    fn holds(
+        &self,
+        changed: &Changed,
+        is_normalized: bool,
+        cache: &mut Cache,
+    ) -> Result<bool, BuildError> {
         let written = changed
             .files
             .iter()
@@ -177,6 +226,9 @@ impl Check<'_> {
                 .is_none()
             && pairs.all(|(at, (old, new))| {
                 match self.landed.iter().find(|(landed, _)| *landed == at) {
+                    Some((_, desired)) if !is_normalized => {
+                        new.agrees_with(&in_place(&desired.wanted, new, &desired.object))
+                    }
                     Some((_, desired)) => new.agrees_with(&in_place(
                         &desired.relative_to(new).wanted,
                         new,
