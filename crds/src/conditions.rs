@@ -227,7 +227,7 @@ words! {
         IgnoreShadowsManagedPath = "IgnoreShadowsManagedPath",
         /// A write would leave what this target may write.
         WriteBoundaryRefused = "WriteBoundaryRefused",
-        /// The folder has several render roots, so a new document has no place.
+        /// The folder has several render roots, and no single one fits a new object.
         AmbiguousLayout = "AmbiguousLayout",
         /// Documents without a namespace would come from several.
         MultipleSourceNamespaces = "MultipleSourceNamespaces",

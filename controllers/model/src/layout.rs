@@ -15,7 +15,7 @@ pub enum Layout {
     Plain,
     /// Exactly one render root.
     Kustomized(RenderRoot),
-    /// Several render roots, sorted by path, so the place of a new document is ambiguous.
+    /// Several render roots, sorted by path, so the place of a new document depends on the object.
     Ambiguous {
         /// The folders of the kustomizations, from the root of the repository.
         roots: Vec<FolderPath>,

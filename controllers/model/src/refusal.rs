@@ -43,7 +43,7 @@ vocabulary!(
         IgnoreShadowsManagedPath = "IgnoreShadowsManagedPath",
         /// An edit has no file that it may be written to.
         WriteBoundaryRefused = "WriteBoundaryRefused",
-        /// The folder covers several render roots, so a new document has no single home.
+        /// The folder covers several render roots, and no single one fits a new document.
         AmbiguousLayout = "AmbiguousLayout",
         /// A namespace-free folder is fed from several namespaces.
         MultipleSourceNamespaces = "MultipleSourceNamespaces",

@@ -331,8 +331,8 @@ fn several_roots(roots: &[FolderPath]) -> String {
         more => format!(" and {more} more"),
     };
     format!(
-        "the folder covers {} render roots, so a new document has no single place: {}{more}; point spec.path at \
-         one of them and give each other one a GitTarget of its own",
+        "the folder covers {} render roots, so a new object is written only if exactly one fits it: {}{more}; \
+         point spec.path at one of them and give each other one a GitTarget of its own",
         roots.len(),
         joined(roots.iter().take(NAMED_ROOTS))
     )

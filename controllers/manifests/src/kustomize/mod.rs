@@ -128,6 +128,8 @@ pub struct Rendered {
     pub(crate) referrers: Vec<Id>,
     /// Whether a generator merged into it or replaced it.
     pub(crate) is_merged: bool,
+    /// The labels and annotations that it had before a kustomization set them.
+    pub(crate) restated: Vec<crate::yaml::FieldPath>,
     /// How many previous ids it had when the root's patches began.
     before_patches: usize,
     /// Its content with references as they are written, if that differs.
@@ -262,6 +264,7 @@ fn build_unguarded(
         stem: object.stem,
         referrers: object.referrers,
         is_merged: object.is_merged,
+        restated: object.restated,
         before_patches: object.before_patches,
         unreferenced: written_names::unreferenced(&object.node),
         node: object.node,

@@ -1,6 +1,7 @@
 //! Objects during a build, and their identities.
 
 use super::node::{FileId, Node};
+use crate::yaml::{self, FieldPath};
 
 /// Kustomize's identity of an object at one stage of a build.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -137,6 +138,8 @@ pub(crate) struct Object {
     pub(crate) vars: Vec<String>,
     /// Fields that change together from now on, because kustomize wrote one value to all of them.
     pub(crate) ties: Vec<Vec<Way>>,
+    /// The labels and annotations that it had before a kustomization set them.
+    pub(crate) restated: Vec<FieldPath>,
 }
 
 /// Path to a value in an object.
@@ -157,6 +160,15 @@ pub(crate) enum Step {
     Key(String),
     /// Into the item of a list.
     Item(usize),
+}
+
+/// Converts a path to the form that the planner uses.
+pub(crate) fn field_path(way: &Way) -> FieldPath {
+    let steps = way.iter().map(|step| match step {
+        Step::Key(key) => yaml::Step::Key(key.clone()),
+        Step::Item(at) => yaml::Step::Item(*at),
+    });
+    FieldPath::of_steps(steps.collect())
 }
 
 /// A borrowed path used during traversal; nothing is copied until it is stored.
@@ -205,6 +217,7 @@ impl Object {
             is_merged: false,
             vars: Vec::new(),
             ties: Vec::new(),
+            restated: Vec::new(),
         }
     }
 

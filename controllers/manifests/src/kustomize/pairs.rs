@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::field_spec::{FieldSpec, Make, WrongShape, node_at};
 use super::node::{Content, FileId, Node, Site, Supplier};
-use super::object::{Object, Trail, Way};
+use super::object::{Object, Trail, Way, field_path};
 use super::parse::{Located, Pairs};
 
 /// Sets labels or annotations at those of some fields that an object's type has.
@@ -49,7 +49,12 @@ fn set(
             Content::Mapping(pairs) => {
                 let way = Trail::Key(&trail, key).way();
                 match pairs.insert(key.to_owned(), value.clone()) {
-                    Some(_) => replaced.push(way),
+                    Some(old) => {
+                        if !matches!(old.supplier, Supplier::Label(_) | Supplier::Annotation(_)) {
+                            object.restated.push(field_path(&way));
+                        }
+                        replaced.push(way);
+                    }
                     None => added.push(way),
                 }
                 Ok(())

@@ -13,7 +13,7 @@ use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
 use super::settle::normalizer;
-use super::wanted::{comparable_built, scaled, without_namespace};
+use super::wanted::{comparable_in, scaled, without_namespace};
 use crate::fidelity::divergences;
 use crate::folder::Made;
 use crate::kustomize::change::{DesiredChange, ObjectKey, change_render};
@@ -103,7 +103,7 @@ impl Planner<'_, '_> {
         held: &Value,
         object: &DesiredObject,
     ) -> Value {
-        comparable_built(rendered, held, object, self.policy)
+        comparable_in(self.folder, (rendered, held), object, self.policy)
     }
 
     /// Returns the file that represents an object of a build: its document's, or the kustomization's.

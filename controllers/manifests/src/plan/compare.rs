@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{DesiredObject, RepoPath, ResourceId};
 use serde_json::Value;
 
+use super::added_metadata::{Obstacle, first_obstacle, keep_unapplied};
 use super::built::is_as_wanted;
 use super::explain::first_gap;
-use super::wanted::without_namespace;
+use super::policy::Policy;
+use super::wanted::{comparable_built, without_namespace};
 use crate::fidelity::keep_derived;
 use crate::folder::AcceptedFolder;
 use crate::kustomize::{Render, Rendered};
@@ -18,8 +20,8 @@ use crate::yaml::FieldPath;
 pub(super) struct Expected<'w> {
     /// Removed objects.
     pub(super) gone: BTreeSet<&'w ResourceId>,
-    /// Added objects, each with its content and file.
-    pub(super) come: BTreeMap<&'w ResourceId, (Value, &'w RepoPath)>,
+    /// Added objects, each with its file.
+    pub(super) come: BTreeMap<&'w ResourceId, (&'w DesiredObject, &'w RepoPath)>,
     /// Objects whose document is encrypted and so cannot be checked.
     pub(super) unchecked: BTreeSet<&'w ResourceId>,
     /// Those of them that get a new file, each with that file.
@@ -60,7 +62,7 @@ impl Expected<'_> {
 
 /// Returns how a build differs from what is expected.
 pub(super) fn compare(
-    folder: AcceptedFolder<'_>,
+    (folder, policy): (AcceptedFolder<'_>, &Policy),
     before: Option<&Render>,
     after: &Render,
     expected: &Expected<'_>,
@@ -87,19 +89,10 @@ pub(super) fn compare(
         if expected.new_encrypted.contains_key(id) {
             found.insert(id);
         }
-        if let Some((wanted, _)) = expected.come.get(id) {
-            if !is_as_wanted(object, wanted) {
-                let field = difference(object, wanted);
-                let of = field
-                    .as_ref()
-                    .map_or_else(String::new, |field| format!("{field} of "));
-                return Some(Problem {
-                    message: format!(
-                        "{of}{id} would be built differently from the live object, because of what the \
-                         kustomization adds or overrides"
-                    ),
-                    at: field.map(|field| (at, field)),
-                });
+        if let Some((live, _)) = expected.come.get(id) {
+            if let Some((message, field)) = mismatch(object, live, policy) {
+                let at = field.map(|field| (at, field));
+                return Some(Problem { message, at });
             }
             found.insert(id);
         }
@@ -141,6 +134,43 @@ pub(super) fn compare(
             }
         }
     }
+}
+
+/// Says how the render of a new document differs from the live object, and in which field. Server defaults and metadata
+/// that applying will add are no difference.
+fn mismatch(
+    rendered: &Rendered,
+    object: &DesiredObject,
+    policy: &Policy,
+) -> Option<(String, Option<FieldPath>)> {
+    let live = Value::Object(object.value());
+    if is_as_wanted(rendered, &live) {
+        return None;
+    }
+    let (id, object) = (object.id(), object.restricted_to(None));
+    let mut wanted = comparable_built(rendered, &rendered.node.to_value(), &object, policy);
+    keep_unapplied(rendered, &object, &mut wanted);
+    if is_as_wanted(rendered, &wanted) {
+        return None;
+    }
+    if let Some((field, obstacle)) = first_obstacle(rendered, &live) {
+        let effect = match obstacle {
+            Obstacle::Selector => "a selector",
+            Obstacle::ImmutableTemplate => "an immutable template",
+        };
+        let message = format!(
+            "the kustomization would add {field} to {id}, which changes {effect} of the live object"
+        );
+        return Some((message, Some(field)));
+    }
+    let field = difference(rendered, &wanted);
+    let of = field
+        .as_ref()
+        .map_or_else(String::new, |field| format!("{field} of "));
+    let message = format!(
+        "{of}{id} would be built differently from the live object, because of what the kustomization adds or overrides"
+    );
+    Some((message, field))
 }
 
 fn whole(message: String) -> Problem {

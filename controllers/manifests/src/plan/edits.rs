@@ -101,7 +101,7 @@ pub(crate) struct Addition {
     pub(crate) object: Arc<DesiredObject>,
     /// Whether it names no namespace.
     pub(crate) is_bare: bool,
-    /// Its content without what a build adds to names, if a build adds anything.
+    /// Its content without what a build adds to names and metadata, if a build adds anything.
     pub(crate) unrenamed: Option<Map<String, Value>>,
 }
 

@@ -6,20 +6,23 @@
 //!
 //! Reading order: [`Intent`] and [`Policy`] are the input, [`Outcome`] the output. `desired_changes` reduces intents to
 //! one change per object, and `generations` matches hashed names. `planner` turns the changes into work on files, using
-//! `encrypted`, `annotations` and `erased` (sensitive objects), `place` (new documents), `built` (built objects), `absent` (those
+//! `encrypted`, `annotations` and `erased` (sensitive objects), `place` and `choose_build` (new documents),
+//! `built` (built objects), `absent` (those
 //! without a document), `substitution` (tokens) and `omission` (objects that are left out). `wanted` computes a
-//! document's desired content (with `settle`, `defaults`, `dependent` and `equivalent`), `edits` produces the text and
+//! document's desired content (with `added_metadata`, `settle`, `defaults`, `dependent` and `equivalent`), `edits` produces the text and
 //! `check` verifies it. `structure` updates kustomizations and rebuilds, with `compare` and `readers` (builds outside
 //! the folder). `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another
 //! API version resolves. In a shared folder, `applied` and `supplied` keep out the objects and fields that the applier
 //! takes from elsewhere, and `placeholder` keeps its directories in place.
 
 mod absent;
+mod added_metadata;
 mod annotations;
 mod applied;
 mod bootstrap;
 mod built;
 mod check;
+mod choose_build;
 mod compare;
 pub mod defaults;
 mod dependent;

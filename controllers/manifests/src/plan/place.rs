@@ -8,6 +8,7 @@ use model::{
 };
 use serde_json::Value;
 
+use super::choose_build::choose_build;
 use super::edits::Addition;
 use super::outcome::Decision;
 use super::planner::Planner;
@@ -44,13 +45,18 @@ impl Planner<'_, '_> {
             )));
         }
         let roots: Vec<&FolderPath> = self.folder.builds().keys().collect();
-        if roots.len() > 1 {
-            return Some(Decision::refused(refuse::ambiguous(id, &roots)));
-        }
-        let root = match roots.first() {
-            Some(root) => Some(*root),
-            None => self.makes_root().then_some(&self.policy.folder),
+        let ambiguous = || Some(Decision::refused(refuse::ambiguous(id, &roots)));
+        let value = object.value();
+        let whole = Value::Object(value.clone());
+        let build = match roots.as_slice() {
+            [] => None,
+            [only] => Some(*only),
+            _ => match choose_build(self.folder, id, &whole) {
+                None => return ambiguous(),
+                chosen => chosen,
+            },
         };
+        let root = build.or_else(|| self.makes_root().then_some(&self.policy.folder));
         let is_taken = |path: &RepoPath| {
             self.tree.files.get(path).is_some()
                 || self.tree.files.is_folder(path)
@@ -63,7 +69,6 @@ impl Planner<'_, '_> {
                 taken: &is_taken,
             }),
         };
-        let value = object.value();
         let place = |as_id: &ResourceId| {
             let subject = Subject {
                 id: as_id,
@@ -76,7 +81,6 @@ impl Planner<'_, '_> {
             Ok(placed) => placed,
             Err(refused) => return Some(refused),
         };
-        let whole = Value::Object(value.clone());
         let at = Location {
             path: placed.path.clone(),
             line: None,
@@ -85,7 +89,7 @@ impl Planner<'_, '_> {
         if let Some(refusal) = self.refuse_new_template(id, &whole, at) {
             return Some(Decision::refused(refusal));
         }
-        let unrenamed = match self.without_renames(id, &whole, &placed.path) {
+        let unrenamed = match self.without_renames(id, &whole, build, &placed.path) {
             Ok(unrenamed) => unrenamed,
             Err(refusal) => return Some(Decision::refused(*refusal)),
         };
@@ -98,7 +102,10 @@ impl Planner<'_, '_> {
                 Err(refused) => return Some(refused),
             };
         }
-        if let (Some(root), Some(true)) = (roots.first(), self.policy.placement.use_kustomize())
+        if roots.len() > 1 && self.only_build_of(&placed.path) != build {
+            return ambiguous();
+        }
+        if let (Some(root), Some(true)) = (build, self.policy.placement.use_kustomize())
             && governing(self.folder.graph(), &placed.path, &self.policy.folder).is_none()
         {
             let refusal = refuse::unrendered(id, &placed.path, root);
@@ -119,17 +126,27 @@ impl Planner<'_, '_> {
         None
     }
 
+    /// Returns the build that would read a new file, if there is exactly one.
+    fn only_build_of(&self, path: &RepoPath) -> Option<&FolderPath> {
+        let graph = self.folder.graph();
+        let listing = governing(graph, path, &self.policy.folder)?.path.parent();
+        let roots = self.folder.builds().keys();
+        let mut reading = roots.filter(|root| graph.reached_from(root).contains(&&listing));
+        reading.next().filter(|_| reading.next().is_none())
+    }
+
     /// Returns a new document with its name and references as a file has to spell them, if the build changes any.
     fn without_renames(
         &self,
         id: &ResourceId,
         live: &Value,
+        root: Option<&FolderPath>,
         path: &RepoPath,
     ) -> Result<Option<Value>, Box<Refusal>> {
         let graph = self.folder.graph();
         let listing = governing(graph, path, &self.policy.folder);
-        let Some(((root, build), listing)) = self.folder.builds().first_key_value().zip(listing)
-        else {
+        let build = root.and_then(|root| self.folder.builds().get_key_value(root));
+        let Some(((root, build), listing)) = build.zip(listing) else {
             return Ok(None);
         };
         let affixes = Affixes::between(graph, root, &listing.path.parent(), live);

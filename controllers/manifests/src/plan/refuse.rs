@@ -609,7 +609,8 @@ pub(crate) fn ambiguous(id: &ResourceId, roots: &[&FolderPath]) -> Refusal {
         at: None,
         actor: Actor::Platform,
         message: format!(
-            "cannot choose a file for {id}: the folder covers several builds, {}",
+            "cannot choose a file for {id}: the folder covers several builds, {}, and no single one fits the \
+             object and its path",
             names.join(", ")
         ),
         remedy: "point spec.path at one of them, and give each of the others a target of its own"

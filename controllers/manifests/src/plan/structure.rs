@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{FolderPath, Location, ReadError, Refusal, RepoPath, ResourceId};
-use serde_json::Value;
 use sops::EncryptedBytes;
 
+use super::added_metadata::{repeated, trim};
 use super::built::Changes;
 use super::compare::{Expected, Problem, compare};
 use super::desired_changes::{DesiredChange, DesiredChanges};
@@ -22,6 +22,7 @@ use crate::kustomize::Render;
 use crate::kustomize::overlay::Overlay;
 use crate::kustomize::register::{governing, listing, new_root, relist};
 use crate::kustomize::supplier::{Supply, supplier};
+use crate::yaml::FieldPath;
 
 /// The actions on plain and encrypted files.
 pub(super) struct Work {
@@ -36,11 +37,24 @@ pub(super) struct Work {
 pub(super) struct Written {
     pub(super) contents: BTreeMap<RepoPath, FileContent>,
     pub(super) refused: BTreeMap<ResourceId, Refusal>,
+    repeated: Repeated,
 }
+
+/// The labels and annotations of new documents that their build adds anyway.
+type Repeated = BTreeMap<ResourceId, Vec<FieldPath>>;
 
 impl Work {
     fn is_empty(&self) -> bool {
         self.files.is_empty() && self.encrypted.is_empty() && self.built.is_empty()
+    }
+
+    /// Removes from new documents what their build adds anyway.
+    fn trim(&mut self, repeated: &Repeated) {
+        for addition in self.files.values_mut().flat_map(|it| &mut it.additions) {
+            if let Some(fields) = repeated.get(addition.object.id()) {
+                addition.unrenamed = Some(trim(addition.value(), fields));
+            }
+        }
     }
 
     fn ids(&self) -> BTreeSet<ResourceId> {
@@ -55,19 +69,18 @@ impl Planner<'_, '_> {
     /// by one.
     pub(super) fn write_files(
         &mut self,
-        work: Work,
+        mut work: Work,
         desired_changes: &DesiredChanges,
     ) -> Result<BTreeMap<RepoPath, FileContent>, ReadError> {
         if work.is_empty() || !self.is_built()? {
             return self.write_plainly(work);
         }
-        let all = work.ids();
-        let mut written = match self.try_write(&work, &all, desired_changes)? {
+        let mut accepted = work.ids();
+        let mut written = match self.try_write(&work, &accepted, desired_changes)? {
             Ok(written) => written,
             Err(_) => {
-                let mut accepted = BTreeSet::new();
                 let mut written = Written::default();
-                for id in all {
+                for id in std::mem::take(&mut accepted) {
                     accepted.insert(id.clone());
                     match self.try_write(&work, &accepted, desired_changes)? {
                         Ok(more) => written = more,
@@ -80,6 +93,14 @@ impl Planner<'_, '_> {
                 written
             }
         };
+        if !written.repeated.is_empty() {
+            work.trim(&written.repeated);
+            if let Ok(trimmed) = self.try_write(&work, &accepted, desired_changes)?
+                && trimmed.refused.keys().eq(written.refused.keys())
+            {
+                written = trimmed;
+            }
+        }
         for (id, refusal) in std::mem::take(&mut written.refused) {
             self.refuse(&id, refusal);
         }
@@ -155,7 +176,12 @@ impl Planner<'_, '_> {
         let refused = &written.refused;
         let landing = ids.iter().filter(|id| !refused.contains_key(*id));
         let expected = self.expected(landing, desired_changes, &written.contents);
-        let verified = self.verify(&written.contents, &expected, created.as_ref())?;
+        let verified = self.verify(
+            &written.contents,
+            &expected,
+            created.as_ref(),
+            &mut written.repeated,
+        )?;
         Ok(match verified {
             Some(refusal) => Err(Box::new(refusal)),
             None => Ok(written),
@@ -251,8 +277,7 @@ impl Planner<'_, '_> {
                     if let Some(Decision::Created { path, .. }) = self.decisions.get(id)
                         && let Some((path, _)) = contents.get_key_value(path)
                     {
-                        let value = Value::Object(object.value());
-                        expected.come.insert(id, (value, path));
+                        expected.come.insert(id, (object, path));
                     }
                 }
                 None => {}
@@ -261,12 +286,14 @@ impl Planner<'_, '_> {
         expected
     }
 
-    /// Builds what reads the files, and says where a build does not do as expected.
+    /// Builds what reads the files, and says where a build does not do as expected. Collects what new documents
+    /// repeat.
     fn verify(
         &mut self,
         contents: &BTreeMap<RepoPath, FileContent>,
         expected: &Expected<'_>,
         created: Option<&FolderPath>,
+        repeats: &mut Repeated,
     ) -> Result<Option<Refusal>, ReadError> {
         let changed = self.with(contents);
         if changed == self.changed {
@@ -305,7 +332,13 @@ impl Planner<'_, '_> {
                 // What changes here was asked of another build.
                 return Ok(Some(refuse::fan_in(&kustomization)));
             }
-            let problem = compare(folder, before.as_deref(), &after, expected, &new);
+            let problem = compare(
+                (folder, self.policy),
+                before.as_deref(),
+                &after,
+                expected,
+                &new,
+            );
             if let Some(Problem { message, at }) = problem {
                 let mut refusal = refuse::not_verified(&kustomization, message);
                 if let Some((object, field)) = at {
@@ -325,6 +358,14 @@ impl Planner<'_, '_> {
             }
             if let Some(refusal) = self.overridden_new(&after, expected, &changed)? {
                 return Ok(Some(refusal));
+            }
+            for rendered in after.objects.iter().filter(|it| !it.restated.is_empty()) {
+                let id = folder.identify(rendered);
+                if let Some(id) = id.filter(|id| expected.come.contains_key(id))
+                    && let Some(fields) = repeated(rendered)
+                {
+                    repeats.insert(id, fields);
+                }
             }
             moved.push(root);
         }

@@ -13,13 +13,14 @@ use model::sanitize::{
 use model::{DesiredObject, FilledField, Filler, RepoPath, ServedType, WithheldField};
 use serde_json::{Map, Value};
 
+use super::added_metadata::keep_unapplied;
 use super::defaults::Defaults;
 use super::dependent::{Whole, mirrored_labels};
 use super::outcome::Scaled;
 use super::policy::Policy;
 use super::settle::{Cursor, counterparts, settle};
 use crate::fidelity::{keep_rendered, keep_tokens};
-use crate::folder::Document;
+use crate::folder::{AcceptedFolder, Document};
 use crate::kustomize::Rendered;
 use crate::yaml;
 
@@ -130,6 +131,20 @@ pub(crate) fn comparable_built(
         Some(_) => value,
         None => without_namespace(value),
     }
+}
+
+/// Like [`comparable_built`], but an object with a document in the folder may lack what has not been applied yet.
+pub(crate) fn comparable_in(
+    folder: AcceptedFolder<'_>,
+    (rendered, held): (&Rendered, &Value),
+    desired: &DesiredObject,
+    policy: &Policy,
+) -> Value {
+    let mut value = comparable_built(rendered, held, desired, policy);
+    if folder.find(desired.id()).is_some() {
+        keep_unapplied(rendered, desired, &mut value);
+    }
+    value
 }
 
 /// Copies what the server owns from the document, so that it stays as the person left it.

@@ -162,7 +162,7 @@ fn a_namespace_is_written_where_the_kustomization_gives_another_or_none() {
 }
 
 #[test]
-fn a_folder_with_several_roots_takes_edits_and_no_new_objects() {
+fn a_folder_with_several_roots_takes_edits_and_no_object_of_another_namespace() {
     let mut bed = Bed::new();
     for (name, namespace) in [("dev", "dev"), ("prod", "demo")] {
         bed.put(
@@ -176,7 +176,7 @@ fn a_folder_with_several_roots_takes_edits_and_no_new_objects() {
         ["-  replicas: 1", "+  replicas: 3"]
     );
     assert!(bed.text("apps/dev/web.yaml").contains("replicas: 1"));
-    let refusal = bed.refused(&config("settings", "a"));
+    let refusal = bed.refused(&config("settings", "a").replace("demo", "other"));
     assert_eq!(refusal.code, RefusalCode::AmbiguousLayout);
 }
 
@@ -431,13 +431,14 @@ fn a_count_goes_with_its_last_workload_and_a_patch_refuses() {
 #[test]
 fn a_new_object_that_would_be_built_otherwise_names_the_line_that_does_it() {
     let mut bed = root("labels:\n- pairs: {team: shop}\n");
-    let refusal = bed.refused(&config("settings", "a"));
+    let other = config("settings", "a").replace("  name:", "  labels: {team: bank}\n  name:");
+    let refusal = bed.refused(&other);
     let at = refusal.at.unwrap();
-    assert_eq!(at.field.as_deref(), Some("metadata.labels"));
+    assert_eq!(at.field.as_deref(), Some("metadata.labels.team"));
     assert!(
         refusal
             .message
-            .contains("metadata.labels of configmaps demo/settings")
+            .contains("metadata.labels.team of configmaps demo/settings")
     );
     let labelled = config("settings", "a").replace(
         "  name: settings\n",

@@ -479,8 +479,8 @@ fn the_layout_is_told_and_holds_nothing_back() {
         ),
         (
             Some(several(2)),
-            "False Ambiguous: the folder covers 2 render roots, so a new document has no single place: apps/0, apps/1; \
-             point spec.path at one of them and give each other one a GitTarget of its own",
+            "False Ambiguous: the folder covers 2 render roots, so a new object is written only if exactly one fits it: \
+             apps/0, apps/1; point spec.path at one of them and give each other one a GitTarget of its own",
         ),
     ] {
         assert_eq!(told(layout), expected);

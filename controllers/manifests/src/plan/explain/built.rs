@@ -6,7 +6,7 @@ use model::{DesiredObject, IssueKind, ReadError, Refusal};
 use serde_json::Value;
 
 use super::super::intent::Intent;
-use super::super::wanted::comparable_built;
+use super::super::wanted::comparable_in;
 use super::difference::{Difference, Gap, ShownValue, gaps};
 use super::fix::Fixes;
 use super::{Explanation, Fix, PlanContext, Supplier, SupplierKind, has_substituted};
@@ -29,7 +29,7 @@ pub(super) fn explain_made(
         return Ok(Explanation::default());
     };
     let held = rendered.node.to_value();
-    let live = comparable_built(rendered, &held, object, ground.policy);
+    let live = comparable_in(folder, (rendered, &held), object, ground.policy);
     let tokens = divergences(&held, &live);
     let gaps: Vec<Gap<'_>> = match refusal.issue {
         Some(IssueKind::RenderDoesNotMatchLive) if !tokens.is_empty() => {

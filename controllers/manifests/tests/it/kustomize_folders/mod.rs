@@ -7,6 +7,7 @@
     reason = "a test reports a failure by panicking"
 )]
 
+mod added_metadata;
 mod batches;
 mod copied;
 mod encrypted;
@@ -17,6 +18,7 @@ mod nested;
 mod open_builds;
 mod patches;
 mod prefixes;
+mod several_builds;
 mod spelling;
 mod substitutions;
 mod undo;

@@ -1,0 +1,78 @@
+//! New objects in a folder with several builds.
+
+use model::RefusalCode;
+
+use crate::kustomize_folders::{WEB, bare, config, reading, removal};
+use crate::support::{Bed, changed_lines};
+
+/// Two builds with these settings, each over one document.
+fn builds(a: (&str, &str), b: (&str, &str)) -> Bed {
+    let mut bed = Bed::new();
+    for (name, (settings, document)) in [("a", a), ("b", b)] {
+        let root = format!("{settings}resources:\n- own.yaml\n");
+        bed.put(&format!("apps/{name}/kustomization.yaml"), &root);
+        bed.put(&format!("apps/{name}/own.yaml"), document);
+    }
+    bed
+}
+
+const DEMO: &str = "namespace: demo\n";
+
+#[test]
+fn a_new_object_goes_to_the_only_build_that_fits() {
+    let label = |text: String| text.replace("  name:", "  labels: {app: shop}\n  name:");
+    let (one, two, new) = (bare("one", "x"), bare("two", "x"), config("new", "x"));
+    let prefixed = format!("{DEMO}namePrefix: b-\n");
+    let labelled = format!("{DEMO}commonLabels: {{app: shop}}\n");
+    for (other, settings, document, live) in [
+        ("namespace: dev\n", DEMO, two.clone(), new.clone()),
+        ("namespace: dev\n", "", config("two", "x"), new.clone()),
+        (DEMO, &prefixed, two.clone(), config("b-new", "x")),
+        (DEMO, &labelled, two.clone(), label(new.clone())),
+        (DEMO, DEMO, reading(WEB, "new"), new.clone()),
+        (DEMO, DEMO, WEB.replace("web", "new"), new.clone()),
+        (DEMO, DEMO, label(two.clone()), label(new.clone())),
+    ] {
+        let mut bed = builds((other, &one), (settings, &document));
+        bed.mirror(&live);
+        let root = bed.text("apps/b/kustomization.yaml");
+        assert!(root.contains("- new.yaml"), "{settings}{document}");
+        assert_eq!(bed.mirror(&live), Vec::<String>::new());
+    }
+}
+
+#[test]
+fn a_deleted_object_returns_to_the_build_that_it_left_empty() {
+    let mut bed = builds((DEMO, &bare("one", "x")), (DEMO, &bare("own", "x")));
+    let start = bed.clone();
+    bed.apply(&[removal("own")]);
+    assert_eq!(bed.find("apps/b/own.yaml"), None);
+    bed.mirror(&config("own", "x"));
+    assert_eq!(bed.text("apps/b/own.yaml"), start.text("apps/b/own.yaml"));
+    assert!(
+        changed_lines(&start, &bed)
+            .iter()
+            .all(|line| !line.contains("one"))
+    );
+}
+
+#[test]
+fn a_new_object_that_fits_two_builds_alike_is_refused() {
+    let mut bed = builds((DEMO, &bare("one", "x")), (DEMO, &bare("two", "x")));
+    let refusal = bed.refused(&config("new", "x"));
+    assert_eq!(refusal.code, RefusalCode::AmbiguousLayout);
+}
+
+#[test]
+fn a_template_that_leads_out_of_the_fitting_build_is_refused() {
+    for template in ["a/{name}.yaml", "{name}.yaml"] {
+        let bed = builds(
+            ("namespace: dev\n", &bare("one", "x")),
+            (DEMO, &bare("two", "x")),
+        );
+        let refusal = bed
+            .placed([("v1/configmaps", template)])
+            .refused(&config("new", "x"));
+        assert_eq!(refusal.code, RefusalCode::AmbiguousLayout);
+    }
+}
