@@ -94,7 +94,11 @@ pub fn read(case: &Case, looked: &Looked, after: Answer) -> Result<(), String> {
         objects.sort_by_key(id_of);
         objects
     };
-    if !alike(&by_id(come), &by_id(news)) {
+    let (mut come, news) = (by_id(come), by_id(news));
+    for (built, live) in come.iter_mut().zip(&news) {
+        drop_added_metadata(built, live);
+    }
+    if !alike(&come, &news) {
         return Err("what comes is built otherwise than it is live".to_owned());
     }
     for (found, wanted) in rest.iter().zip(&expected) {
@@ -105,6 +109,30 @@ pub fn read(case: &Case, looked: &Looked, after: Answer) -> Result<(), String> {
     (rest.len() == expected.len())
         .then_some(())
         .ok_or_else(|| format!("{} objects are built, not {}", rest.len(), expected.len()))
+}
+
+/// Removes the labels and annotations that a new object gets only when it is applied. Selectors and lists stay.
+fn drop_added_metadata(built: &mut Value, live: &Value) {
+    for (key, below) in built.as_object_mut().into_iter().flatten() {
+        let (Some(metadata), "metadata") = (below.as_object_mut(), key.as_str()) else {
+            drop_added_metadata(below, &live[key]);
+            continue;
+        };
+        for map in ["labels", "annotations"] {
+            let live = &live[key][map];
+            if live.is_null() {
+                metadata.remove(map);
+            } else if let Some(Value::Object(pairs)) = metadata.get_mut(map) {
+                pairs.retain(|name, _| live.get(name).is_some());
+            }
+        }
+    }
+    if let Some(fields) = built.as_object_mut() {
+        let is_made = |key: &str| key == "metadata" && live.get(key).is_none();
+        fields.retain(|key, value| {
+            !is_made(key) || value.as_object().is_none_or(|it| !it.is_empty())
+        });
+    }
 }
 
 fn alike(one: &[Value], other: &[Value]) -> bool {

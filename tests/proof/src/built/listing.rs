@@ -30,7 +30,7 @@ pub fn rows() -> Vec<Row> {
         ),
         Row::new(
             "RG-2 labelled",
-            "a new object that has the labels of the root",
+            "a new object with or without the labels of the root",
             rg_2_labelled,
         ),
         Row::new("RG-5", "a list is made where there is none", rg_5),
@@ -127,6 +127,9 @@ fn rg_2_labelled(rng: &mut Rng) -> Option<Case> {
         news.push(draft.object(kind));
     }
     for new in &mut news {
+        if draft.rng.once_in(2) {
+            continue;
+        }
         for map in ["labels", "annotations"] {
             new["metadata"][map]["example.com/of"] = of.as_str().into();
         }
