@@ -45,6 +45,9 @@ pub struct DesiredObject {
     #[serde(rename = "value", with = "as_value")]
     pub(crate) content: Box<[u8]>,
     pub(crate) withheld: Vec<WithheldField>,
+    /// The withheld finalizers that a user set.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) user_finalizers: Vec<String>,
     #[serde(default)]
     pub(crate) filled: Vec<FilledField>,
     /// The keys of the annotations that were taken out because they repeat a sensitive value.
@@ -75,8 +78,8 @@ pub struct DesiredObject {
 pub struct ObjectDigest([u8; 16]);
 
 /// A field that sanitizing took out although a document may hold it, because a person may set it too: an allocated
-/// port, a bound volume, a finalizer. It is never added to a document; where the document holds it, it is compared and
-/// edited.
+/// port, a bound volume, a finalizer. It is never added to an existing document; where the document holds it, it is
+/// compared and edited.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct WithheldField {
     /// The path from the root of the object; list items are written as their index.
@@ -175,6 +178,22 @@ impl DesiredObject {
     /// Returns the desired content. It is stored as JSON text and parsed on each call.
     pub fn value(&self) -> Map<String, Value> {
         serde_json::from_slice(&self.content).unwrap_or_default()
+    }
+
+    /// Returns the content of a new document: the value, with the finalizers that a user set.
+    pub fn new_document(&self) -> Map<String, Value> {
+        let mut value = self.value();
+        if let Some(Value::Object(metadata)) = value.get_mut("metadata")
+            && !self.user_finalizers.is_empty()
+        {
+            metadata.insert("finalizers".to_owned(), self.user_finalizers.clone().into());
+        }
+        value
+    }
+
+    /// Returns the finalizers that a user set, as opposed to a controller.
+    pub fn user_finalizers(&self) -> &[String] {
+        &self.user_finalizers
     }
 
     /// Returns the value with the withheld fields in their places, for comparing states. An annotation that was taken
@@ -377,6 +396,7 @@ impl DesiredObject {
         let mut copy = Self {
             content: text_of(&value),
             withheld: Vec::new(),
+            user_finalizers: Vec::new(),
             filled: Vec::new(),
             replaced: Vec::new(),
             ownership: None,

@@ -159,8 +159,8 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
     diagnostics.extend(outcome.renames.iter().map(rename_note));
     if question.without_managers > 0 {
         diagnostics.push(format!(
-            "{} object(s) came without managedFields, so an explicit port or address is treated as allocated, and \
-             autoscaled replicas as set by hand; use kubectl get --show-managed-fields",
+            "{} object(s) came without managedFields, so an explicit port or address is treated as allocated, \
+             autoscaled replicas as set by hand, and most finalizers as a controller's; use kubectl get --show-managed-fields",
             question.without_managers
         ));
     }

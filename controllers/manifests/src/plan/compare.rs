@@ -143,7 +143,7 @@ fn mismatch(
     object: &DesiredObject,
     policy: &Policy,
 ) -> Option<(String, Option<FieldPath>)> {
-    let live = Value::Object(object.value());
+    let live = Value::Object(object.new_document());
     if is_as_wanted(rendered, &live) {
         return None;
     }

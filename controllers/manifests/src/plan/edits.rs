@@ -111,7 +111,7 @@ impl Addition {
         let mut value = self
             .unrenamed
             .clone()
-            .unwrap_or_else(|| self.object.value());
+            .unwrap_or_else(|| self.object.new_document());
         if self.is_bare {
             leave_namespace_out(&mut value);
         }

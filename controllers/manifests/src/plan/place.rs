@@ -46,7 +46,7 @@ impl Planner<'_, '_> {
         }
         let roots: Vec<&FolderPath> = self.folder.builds().keys().collect();
         let ambiguous = || Some(Decision::refused(refuse::ambiguous(id, &roots)));
-        let value = object.value();
+        let value = object.new_document();
         let whole = Value::Object(value.clone());
         let build = match roots.as_slice() {
             [] => None,

@@ -24,14 +24,6 @@ use crate::folder::{AcceptedFolder, Document};
 use crate::kustomize::Rendered;
 use crate::yaml;
 
-/// Finalizers that Kubernetes itself puts beside those of a person.
-const CLUSTER_FINALIZERS: [&str; 4] = [
-    "kubernetes.io/pvc-protection",
-    "kubernetes.io/pv-protection",
-    "kubernetes.io/vac-protection",
-    "service.kubernetes.io/load-balancer-cleanup",
-];
-
 /// Returns the value that the document should have. Its `apiVersion` is the document's own.
 pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defaults) -> Value {
     let whole = wanted_whole(document, desired, defaults);
@@ -89,7 +81,7 @@ pub(super) fn wanted_whole(
     let whole = Whole::of(&desired.served().type_id, &value);
     let root = Cursor::root(desired.served(), defaults, whole);
     for field in desired.withheld() {
-        compare_withheld(document, &mut value, field, root);
+        compare_withheld(document, &mut value, desired, field, root);
     }
     for field in desired.filled() {
         leave_filled(document, &mut value, field);
@@ -194,22 +186,35 @@ fn put(value: &mut Value, path: &[&str], new: Value) {
 }
 
 /// Puts a withheld field into the wanted value where the document holds it.
-fn compare_withheld(document: &Value, value: &mut Value, field: &WithheldField, root: Cursor<'_>) {
+fn compare_withheld(
+    document: &Value,
+    value: &mut Value,
+    desired: &DesiredObject,
+    field: &WithheldField,
+    root: Cursor<'_>,
+) {
     let path: Vec<&str> = field.path.iter().map(String::as_str).collect();
-    let mut live = field.value.clone();
-    if let (["metadata", "finalizers"], Value::Array(names)) = (path.as_slice(), &mut live) {
-        let held = document["metadata"]["finalizers"].as_array();
-        names.retain(|name| {
-            let is_added = name
-                .as_str()
-                .is_some_and(|name| CLUSTER_FINALIZERS.contains(&name));
-            !is_added || held.is_some_and(|held| held.contains(name))
-        });
-        if names.is_empty() {
-            return;
+    if let (["metadata", "finalizers"], Value::Array(live)) = (path.as_slice(), &field.value) {
+        let names = finalizers(document, live, desired);
+        if !names.is_empty() {
+            put_withheld(document, value, &path, &names.into(), root);
+        }
+    } else {
+        put_withheld(document, value, &path, &field.value, root);
+    }
+}
+
+/// Returns the document's finalizers that are live, in its order, and then the others that a user set.
+fn finalizers(document: &Value, live: &[Value], desired: &DesiredObject) -> Vec<Value> {
+    let held = document["metadata"]["finalizers"].as_array();
+    let mut names = held.cloned().unwrap_or_default();
+    names.retain(|name| live.contains(name));
+    for name in desired.user_finalizers() {
+        if !names.iter().any(|held| held == name) {
+            names.push(name.as_str().into());
         }
     }
-    put_withheld(document, value, &path, &live, root);
+    names
 }
 
 fn put_withheld(

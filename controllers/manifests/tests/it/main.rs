@@ -9,6 +9,7 @@
 mod defaults;
 mod edits;
 mod explain_properties;
+mod finalizers;
 mod guards;
 mod ignore_git;
 mod kustomize;

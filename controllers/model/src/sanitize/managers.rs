@@ -95,7 +95,7 @@ fn leaves(fields: &Value, path: &mut Vec<String>, found: &mut Vec<Vec<String>>) 
     }
 }
 
-fn entries(metadata: &Map<String, Value>) -> impl Iterator<Item = &Value> {
+pub(super) fn entries(metadata: &Map<String, Value>) -> impl Iterator<Item = &Value> {
     let entries = metadata.get("managedFields").and_then(Value::as_array);
     entries.into_iter().flatten()
 }

@@ -3,11 +3,12 @@
 //! Sanitizing removes a fixed list of fields and keeps everything else, so unknown fields are mirrored rather than
 //! lost. [`metadata`] handles all kinds and [`allocated`] specific kinds. [`managers`] reads field ownership,
 //! [`intent`] leaves out whole objects, and [`filled`] marks cluster-set fields that are still mirrored.
-//! [`copies`] takes out annotations that repeat a sensitive value.
+//! [`copies`] takes out annotations that repeat a sensitive value, and [`finalizers`] finds those that users set.
 
 mod allocated;
 pub(crate) mod copies;
 mod filled;
+mod finalizers;
 mod generated;
 mod held;
 mod intent;
@@ -81,6 +82,7 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
         filled,
         content: text_of(&value),
         withheld,
+        user_finalizers: finalizers::set_by_users(metadata),
         revealing_annotations,
         is_of_other_applier: false,
         replaced: Vec::new(),

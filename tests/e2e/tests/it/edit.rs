@@ -65,7 +65,25 @@ fn an_edit_changes_exactly_its_line_and_keeps_the_comment() {
         events.unwrap().contains("app-config"),
         "the Event names the object"
     );
+    only_a_users_finalizer_reaches_git(&stage);
     stage.stop_operator().unwrap();
+}
+
+fn only_a_users_finalizer_reaches_git(stage: &Stage) {
+    let manifest = "{apiVersion: v1, kind: ConfigMap, data: {a: first}, \
+                    metadata: {name: kept, namespace: team-a, finalizers: [example.com/user]}}";
+    let create = ["create", "-f", "-"];
+    let created = stage.admin.output_with_input(&create, manifest).unwrap();
+    assert!(created.status.success());
+    let path = "team-a/configmaps/kept.yaml";
+    let first = stage.wait_file(path, |_| true).unwrap();
+    assert!(first.contains("- example.com/user"), "{first}");
+    let patch = r#"{"metadata":{"finalizers":["example.com/controller"]},"data":{"a":"second"}}"#;
+    let manager = "--field-manager=some-controller";
+    let words = ["patch", "configmap/kept", "-n", TEAM, manager, "-p", patch];
+    stage.admin.run(&words).unwrap();
+    let second = stage.wait_file(path, |text| text.contains("second"));
+    assert_eq!(second.unwrap(), first.replace("first", "second"));
 }
 
 fn before_short(commit: &str) -> String {

@@ -1,0 +1,135 @@
+//! Tells the finalizers that users set from those that controllers add.
+//!
+//! In doubt a finalizer is a controller's: restored from Git into a cluster without that controller, it would block the
+//! object's deletion.
+
+use serde_json::{Map, Value};
+
+use super::managers::entries;
+
+/// Argo CD's finalizer for cascading deletion, which may be followed by `/background` or `/foreground`.
+const ARGO_CD_CASCADE: &str = "resources-finalizer.argocd.argoproj.io";
+
+/// Controllers' finalizers. A user's tool owns them in an object that was created from a copy of a live one.
+const CONTROLLER_FINALIZERS: [&str; 8] = [
+    "kubernetes.io/pvc-protection",
+    "kubernetes.io/pv-protection",
+    "kubernetes.io/vac-protection",
+    "service.kubernetes.io/load-balancer-cleanup",
+    "foregroundDeletion",
+    "orphan",
+    "finalizers.fluxcd.io",
+    "argocd.argoproj.io/hook-finalizer",
+];
+
+/// Field managers of tools that send only what a user wrote. Browsers are recorded as `Mozilla`.
+const USER_TOOLS: [&str; 8] = [
+    "kubectl",
+    "oc",
+    "k9s",
+    "helm",
+    "kapp",
+    "Terraform",
+    "HashiCorp",
+    "Mozilla",
+];
+/// Prefixes of more such field managers.
+const USER_TOOL_PREFIXES: [&str; 2] = ["kubectl-", "pulumi-kubernetes"];
+/// Field managers that apply users' manifests server-side. Their updates are a controller's.
+const APPLIERS: [&str; 3] = [
+    "kustomize-controller",
+    "helm-controller",
+    "argocd-controller",
+];
+
+/// Returns the finalizers that a user set, in the object's order.
+pub(super) fn set_by_users(metadata: &Map<String, Value>) -> Vec<String> {
+    let Some(names) = metadata.get("finalizers").and_then(Value::as_array) else {
+        return Vec::new();
+    };
+    // No API server has stored it, so no controller has seen it.
+    let is_manifest = !metadata.contains_key("uid") && entries(metadata).next().is_none();
+    let applied = last_applied(metadata);
+    let is_users = |name: &&str| {
+        is_manifest
+            || name.split('/').next() == Some(ARGO_CD_CASCADE)
+            || applied.iter().any(|applied| applied == name)
+            || entries(metadata).any(|entry| is_user_tool(entry) && owns(entry, name))
+    };
+    names
+        .iter()
+        .filter_map(Value::as_str)
+        .filter(|name| !CONTROLLER_FINALIZERS.contains(name))
+        .filter(is_users)
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Returns the finalizers of the manifest that was last applied client-side.
+fn last_applied(metadata: &Map<String, Value>) -> Vec<Value> {
+    let read = || {
+        let annotations = metadata.get("annotations")?;
+        let text = annotations["kubectl.kubernetes.io/last-applied-configuration"].as_str()?;
+        let manifest: Value = serde_json::from_str(text).ok()?;
+        manifest["metadata"]["finalizers"].as_array().cloned()
+    };
+    read().unwrap_or_default()
+}
+
+fn is_user_tool(entry: &Value) -> bool {
+    let manager = entry["manager"].as_str().unwrap_or_default();
+    USER_TOOLS.contains(&manager)
+        || USER_TOOL_PREFIXES.iter().any(|it| manager.starts_with(it))
+        || (APPLIERS.contains(&manager) && entry["operation"] == "Apply")
+}
+
+fn owns(entry: &Value, finalizer: &str) -> bool {
+    let owned = &entry["fieldsV1"]["f:metadata"]["f:finalizers"];
+    owned.get(format!("v:{}", Value::from(finalizer))).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn is_users(name: &str, mut metadata: Value) -> bool {
+        metadata["finalizers"] = json!([name]);
+        set_by_users(metadata.as_object().unwrap()) == [name]
+    }
+
+    #[test]
+    fn the_field_manager_decides_unless_the_name_is_known() {
+        let background = "resources-finalizer.argocd.argoproj.io/background";
+        for (name, manager, operation, expected) in [
+            ("a.b/c", "kubectl-create", "Update", true),
+            ("a.b/c", "kubectl", "Apply", true),
+            ("a.b/c", "kustomize-controller", "Apply", true),
+            ("a.b/c", "kustomize-controller", "Update", false),
+            ("a.b/c", "some-operator", "Apply", false),
+            (background, "argocd-server", "Update", true),
+            ("kubernetes.io/pvc-protection", "kubectl", "Apply", false),
+        ] {
+            let fields = json!({"f:metadata": {"f:finalizers": {format!("v:\"{name}\""): {}}}});
+            let entries = json!([
+                {"manager": manager, "operation": operation, "fieldsV1": fields},
+                {"manager": "kubectl-edit", "fieldsV1": {"f:metadata": {"f:finalizers": {".": {}}}}},
+            ]);
+            let metadata = json!({"uid": "u", "managedFields": entries});
+            assert_eq!(is_users(name, metadata), expected, "{name} {manager}");
+        }
+    }
+
+    #[test]
+    fn without_managed_fields_only_manifests_and_known_names_count() {
+        assert!(is_users("a.b/c", json!({})));
+        assert!(!is_users("a.b/c", json!({"uid": "u"})));
+        assert!(is_users(ARGO_CD_CASCADE, json!({"uid": "u"})));
+        let applied = r#"{"metadata": {"finalizers": ["a.b/c"]}}"#;
+        let annotations = json!({"kubectl.kubernetes.io/last-applied-configuration": applied});
+        let metadata = json!({"uid": "u", "annotations": annotations});
+        assert!(is_users("a.b/c", metadata.clone()));
+        assert!(!is_users("a.b/d", metadata));
+    }
+}
