@@ -177,12 +177,7 @@ impl Folder {
         }
         let changes = tree.files.changes_since_below(&self.files, &self.path);
         let result = if changes.iter().any(|change| self.holds_rules(&change.path)) {
-            self.clear();
-            self.read_rules(tree).and_then(|()| {
-                let nothing = Files::default();
-                let all = tree.files.changes_since_below(&nothing, &self.path);
-                self.take(tree, all, &mut prepared)
-            })
+            self.take_with_rules(tree, changes, &mut prepared)
         } else {
             self.take(tree, changes, &mut prepared)
         };
@@ -237,6 +232,27 @@ impl Folder {
     /// Whether the file has the ignore rules, which give every other file its role.
     fn holds_rules(&self, path: &RepoPath) -> bool {
         self.path.strip(path) == Some(RULES)
+    }
+
+    /// Takes changes that include the ignore rules, and then the files that the new rules hide or show.
+    fn take_with_rules(
+        &mut self,
+        tree: FileTree<'_>,
+        changes: Vec<FileChange>,
+        prepared: &mut PreparedQueue<'_>,
+    ) -> Result<(), ReadError> {
+        self.rules = IgnoreRules::default();
+        self.rule_issues.clear();
+        self.read_rules(tree)?;
+        self.take(tree, changes, prepared)?;
+        let mut toggled = tree
+            .files
+            .changes_since_below(&Files::default(), &self.path);
+        toggled.retain(|FileChange { path, .. }| {
+            let below = self.path.strip(path).unwrap_or_default();
+            self.is_hidden(below) == self.scanned.contains_key(path)
+        });
+        self.take(tree, toggled, prepared)
     }
 
     fn read_rules(&mut self, tree: FileTree<'_>) -> Result<(), ReadError> {
