@@ -336,7 +336,7 @@ impl Document {
     }
 
     /// Returns the API group as written.
-    pub(super) fn group(&self) -> &str {
+    pub(crate) fn group(&self) -> &str {
         let version = self.api_version.split_once('/');
         version.map_or("", |(group, _)| group)
     }

@@ -116,7 +116,7 @@ pub fn plan(
     };
     folder.update(tree, &joining)?;
     let mut cache = folder.take_cache();
-    let can_encrypt = encryption_context.is_some();
+    let encryption = encryption_context.as_ref().map(|it| it.encryption);
     let is_planned = mode != Mode::Inspect;
     let mut generations = generations::Resolved::default();
     let mut supplied = supplied::SuppliedFields::default();
@@ -150,7 +150,8 @@ pub fn plan(
             tree,
             folder,
             policy,
-            can_encrypt,
+            encryption,
+            namespaces: &namespaces,
         };
         outcome.explanations = explain::explain(&outcome, &desired_changes, ground)?;
         if !outcome.edits.is_empty()

@@ -1,20 +1,24 @@
 //! Finds the smallest change that resolves a refusal, by trying candidates in order.
+//!
+//! Only [`Fixes::file`] and [`Fixes::setting`] make a [`Fix`], and both run the trial first.
+
+use std::sync::Arc;
 
 use model::{
     Actor, DesiredObject, IssueKind, ReadError, Refusal, RefusalCode, RefusalScope, RepoPath,
+    Sensitivity,
 };
 
 use super::super::desired_changes::DesiredChange;
 use super::super::intent::Intent;
 use super::super::outcome::{FileContent, FileEdit};
-use super::super::policy::Policy;
 use super::super::texts::Texts;
 use super::rewrite::{Candidate, candidates};
-use super::trial::Trial;
+use super::trial::{Goal, Proposal, Trial};
 use super::{Case, Change, Fix, PlanContext};
 use crate::folder::{AcceptedFolder, Document};
-use crate::ignore::{self, IgnoreRules};
-use crate::placement::{Site, Subject, Template, TypeKey};
+use crate::ignore;
+use crate::placement::{Template, TypeKey};
 use crate::yaml;
 
 /// Paths that are each free for one object of a type, the plainest first.
@@ -22,6 +26,8 @@ const TEMPLATES: [&str; 2] = [
     "{namespace}/{group}/{resource}/{name}{sensitiveSuffix}",
     "{namespace}/{group}/{resource}-{name}{sensitiveSuffix}",
 ];
+
+const SERIALIZE_NAMESPACE: &str = "spec.serializeNamespace";
 
 /// The maximum number of refusals to find fixes for, since each costs a plan.
 const MOST: usize = 20;
@@ -44,55 +50,87 @@ impl<'a> Fixes<'a> {
         }
     }
 
-    /// The folder is copied for the first question, because most plans have none.
-    fn trial(&mut self) -> &mut Trial<'a> {
-        let PlanContext {
-            tree,
-            policy,
-            folder,
-            ..
-        } = self.ground;
-        self.trial
-            .get_or_insert_with(|| Trial::new(tree, policy, folder))
+    /// The folder is copied for the first trial, because most plans have none.
+    fn passes(&mut self, proposal: &Proposal<'_>, goal: Goal<'_>) -> Result<bool, ReadError> {
+        let trial = self.trial.get_or_insert_with(|| Trial::new(self.ground));
+        trial.passes(proposal, goal)
     }
 
-    fn text(&mut self, path: &RepoPath) -> Result<Option<String>, ReadError> {
-        Ok(self.texts.open(path)?.text.clone())
-    }
-
-    fn file(&self, path: &RepoPath, action: String, text: Option<String>) -> Fix {
-        let content = match text {
-            Some(text) => FileContent::Plain(text.into_bytes()),
-            None => FileContent::Removed,
-        };
-        Fix {
-            action,
-            change: Change::File(FileEdit {
-                path: path.clone(),
-                content,
-                held_secret: self.ground.folder.holds_secret(path),
-            }),
-        }
-    }
-
-    /// Proposes a string for a file that an object is built from, where the object lands with it.
-    pub(super) fn of_input(
+    /// Offers new text for a file, or its removal, if that passes the trial.
+    fn file(
         &mut self,
+        goal: Goal<'_>,
         path: &RepoPath,
-        text: String,
-        wish: &Intent,
+        action: String,
+        text: Option<String>,
     ) -> Result<Option<Fix>, ReadError> {
-        self.asked += 1;
-        if self.asked > MOST || !self.trial().text_helps(path, &text, wish)? {
+        if !self.passes(&Proposal::File(path, text.as_deref()), goal)? {
             return Ok(None);
         }
-        let action = format!("write the live value into {path}, which supplies it");
-        Ok(Some(self.file(path, action, Some(text))))
+        let edit = FileEdit {
+            path: path.clone(),
+            content: text.map_or(FileContent::Removed, |it| FileContent::Plain(it.into())),
+            held_secret: self.ground.folder.holds_secret(path),
+        };
+        let change = Change::File(edit);
+        Ok(Some(Fix { action, change }))
+    }
+
+    /// Offers a setting, if the proposal that represents it passes the trial.
+    fn setting(
+        &mut self,
+        intent: &Intent,
+        proposal: &Proposal<'_>,
+        action: String,
+        (name, value): (&str, Option<&str>),
+    ) -> Result<Option<Fix>, ReadError> {
+        let change = Change::Setting {
+            name: name.to_owned(),
+            value: value.map(str::to_owned),
+        };
+        let passes = self.passes(proposal, Goal::Written(intent))?;
+        Ok(passes.then_some(Fix { action, change }))
+    }
+
+    /// Offers the first text of a file with which the object is written.
+    fn first_of(
+        &mut self,
+        case: &Case<'_>,
+        path: &RepoPath,
+        candidates: impl IntoIterator<Item = Candidate>,
+    ) -> Result<Option<Fix>, ReadError> {
+        let intent = intent(case);
+        for Candidate { action, text } in candidates {
+            if let Some(fix) = self.file(Goal::Written(&intent), path, action, Some(text))? {
+                return Ok(Some(fix));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Counts a refusal, and returns whether it is among those that get a fix.
+    fn has_budget(&mut self) -> bool {
+        self.asked += 1;
+        self.asked <= MOST
     }
 
     /// Returns the text of a file.
     pub(super) fn text_of(&mut self, path: &RepoPath) -> Result<Option<String>, ReadError> {
-        self.text(path)
+        Ok(self.texts.open(path)?.text.clone())
+    }
+
+    /// Offers new text for a file that an object is built from.
+    pub(super) fn of_input(
+        &mut self,
+        path: &RepoPath,
+        text: String,
+        intent: &Intent,
+    ) -> Result<Option<Fix>, ReadError> {
+        if !self.has_budget() {
+            return Ok(None);
+        }
+        let action = format!("write the live value into {path}, which supplies it");
+        self.file(Goal::Written(intent), path, action, Some(text))
     }
 
     /// Finds a fix for one object of an accepted folder.
@@ -101,27 +139,23 @@ impl<'a> Fixes<'a> {
         case: &Case<'_>,
         folder: AcceptedFolder<'_>,
     ) -> Result<Option<Fix>, ReadError> {
-        self.asked += 1;
-        if self.asked > MOST {
+        if !self.has_budget() {
             return Ok(None);
         }
         if case.refusal.scope == RefusalScope::Placement {
-            return self.template(case, folder);
+            return self.template(case);
         }
         if case.refusal.issue == Some(IssueKind::DuplicateIdentity) {
             return self.omit_namespace(case, folder);
         }
-        match case.refusal.code {
-            RefusalCode::RenderDoesNotMatchLive | RefusalCode::WriteBoundaryRefused => {
-                self.document(case)
-            }
-            RefusalCode::IgnoreShadowsManagedPath => self.unhide(case, folder),
-            RefusalCode::MultipleSourceNamespaces => Ok(Some(setting(
-                "unset spec.serializeNamespace, so that each document includes its namespace",
-                "spec.serializeNamespace",
-                None,
-            ))),
-            RefusalCode::EncryptionNotConfigured => Ok(self.encryption(case)),
+        match (case.refusal.code, case.document) {
+            (
+                RefusalCode::RenderDoesNotMatchLive | RefusalCode::WriteBoundaryRefused,
+                Some(document),
+            ) => self.first_of(case, &document.path, candidates(case)),
+            (RefusalCode::IgnoreShadowsManagedPath, _) => self.unhide(case, folder),
+            (RefusalCode::MultipleSourceNamespaces, _) => self.include_namespace(case),
+            (RefusalCode::EncryptionNotConfigured, _) => self.encryption(case),
             _ => Ok(None),
         }
     }
@@ -140,30 +174,19 @@ impl<'a> Fixes<'a> {
         };
         let mut policy = self.ground.policy.clone();
         policy.serialize_namespace = Some(false);
-        // A trial has no keys, so it cannot tell for a sensitive object.
-        let helps = object.is_sensitive() || self.trial().policy_helps(&policy, &intent(case))?;
-        Ok(helps.then(|| {
-            let name = "spec.serializeNamespace";
-            setting(
-                format!("set {name} to false"),
-                name,
-                Some("false".to_owned()),
-            )
-        }))
+        let action = format!("set {SERIALIZE_NAMESPACE} to false");
+        let setting = (SERIALIZE_NAMESPACE, Some("false"));
+        self.setting(&intent(case), &Proposal::Policy(&policy), action, setting)
     }
 
-    /// Takes the first text of the document's file with which the object would land.
-    fn document(&mut self, case: &Case<'_>) -> Result<Option<Fix>, ReadError> {
-        let Some(document) = case.document else {
-            return Ok(None);
-        };
-        let wish = intent(case);
-        for Candidate { action, text } in candidates(case) {
-            if self.trial().text_helps(&document.path, &text, &wish)? {
-                return Ok(Some(self.file(&document.path, action, Some(text))));
-            }
-        }
-        Ok(None)
+    /// Offers to unset `serializeNamespace` for a folder that is fed from several namespaces.
+    fn include_namespace(&mut self, case: &Case<'_>) -> Result<Option<Fix>, ReadError> {
+        let mut policy = self.ground.policy.clone();
+        policy.serialize_namespace = None;
+        let action =
+            format!("unset {SERIALIZE_NAMESPACE}, so that each document includes its namespace");
+        let setting = (SERIALIZE_NAMESPACE, None);
+        self.setting(&intent(case), &Proposal::Policy(&policy), action, setting)
     }
 
     /// Re-includes one path, or removes the pattern that ignores it.
@@ -185,7 +208,7 @@ impl<'a> Fixes<'a> {
         let Ok(rules) = RepoPath::new(shadow.rules) else {
             return Ok(None);
         };
-        let text = self.text(&rules)?.unwrap_or_default();
+        let text = self.text_of(&rules)?.unwrap_or_default();
         let line = format!("!{}", ignore::pattern_of(below));
         let more = Candidate {
             action: format!("add the line {line} to {rules}"),
@@ -195,124 +218,85 @@ impl<'a> Fixes<'a> {
             action: format!("remove line {} from {rules}", shadow.line),
             text: without_line(&text, shadow.line),
         };
-        for Candidate { action, text } in [more, less] {
-            let shows = |text: &str| {
-                IgnoreRules::parse(text).is_ok_and(|rules| !rules.is_ignored(below, false))
-            };
-            if shows(&text) && self.trial().issues(&rules, &text)? == 0 {
-                return Ok(Some(self.file(&rules, action, Some(text))));
-            }
-        }
-        Ok(None)
+        self.first_of(case, &rules, [more, less])
     }
 
-    fn encryption(&self, case: &Case<'_>) -> Option<Fix> {
+    /// Declares the type sensitive, or turns encryption on.
+    fn encryption(&mut self, case: &Case<'_>) -> Result<Option<Fix>, ReadError> {
         let DesiredChange::Upsert(object) = case.wish else {
-            return None;
+            return Ok(None);
         };
         if !object.is_sensitive() {
-            let name = "--additional-sensitive-resources";
-            let resource = resource(object);
+            let (name, resource) = ("--additional-sensitive-resources", resource(object));
+            let Ok(sensitivity) = Sensitivity::parse([resource.as_str()]) else {
+                return Ok(None);
+            };
+            let mut sensitive = DesiredObject::clone(object);
+            sensitive.classify(&sensitivity);
+            let intent = Intent::Upsert(Arc::new(sensitive));
             let action = format!("declare {resource} sensitive with {name}");
-            return Some(setting(action, name, Some(resource)));
+            let setting = (name, Some(resource.as_str()));
+            return self.setting(&intent, &Proposal::Encryption, action, setting);
         }
-        // Why a encrypted document cannot be written is reported by the refusal; no setting of the target helps.
-        (!self.ground.can_encrypt).then(|| {
-            setting(
-                "name the age recipients in spec.encryption.age.recipients of the target, and turn encryption on",
-                "spec.encryption.age.enabled",
-                Some("true".to_owned()),
-            )
-        })
+        // Why an encrypted document cannot be written is reported by the refusal; no setting of the target helps.
+        if self.ground.encryption.is_some() {
+            return Ok(None);
+        }
+        let action = "name the age recipients in spec.encryption.age.recipients of the target, and turn encryption on";
+        let setting = ("spec.encryption.age.enabled", Some("true"));
+        self.setting(&intent(case), &Proposal::Encryption, action.into(), setting)
     }
 
     /// Gives the type a template of its own.
-    fn template(
-        &mut self,
-        case: &Case<'_>,
-        folder: AcceptedFolder<'_>,
-    ) -> Result<Option<Fix>, ReadError> {
+    fn template(&mut self, case: &Case<'_>) -> Result<Option<Fix>, ReadError> {
         let DesiredChange::Upsert(object) = case.wish else {
             return Ok(None);
         };
         let key = TypeKey::of(object.served());
+        let name = format!("spec.placement.byType[{key}]");
         for text in TEMPLATES {
             let Ok(template) = Template::parse(text) else {
                 continue;
             };
             let mut policy = self.ground.policy.clone();
             policy.placement = policy.placement.with_template(key.clone(), template);
-            let helps = if object.is_sensitive() {
-                self.is_free(object, &policy, folder)
-            } else {
-                self.trial().policy_helps(&policy, &intent(case))?
-            };
-            if helps {
-                let name = format!("spec.placement.byType[{key}]");
-                let action = format!("set {name} to {text}");
-                return Ok(Some(setting(action, &name, Some(text.to_owned()))));
+            let action = format!("set {name} to {text}");
+            let proposal = Proposal::Policy(&policy);
+            if let Some(fix) =
+                self.setting(&intent(case), &proposal, action, (&name, Some(text)))?
+            {
+                return Ok(Some(fix));
             }
         }
         Ok(None)
     }
 
-    /// Whether an object would get a path of its own. One that has to be encrypted cannot be tried out.
-    fn is_free(&self, object: &DesiredObject, policy: &Policy, folder: AcceptedFolder<'_>) -> bool {
-        let site = Site {
-            folder: &policy.folder,
-            root: None,
-        };
-        let value = object.value();
-        let placed = policy.placement.place(Subject::of(object, &value), site);
-        placed.is_ok_and(|placed| {
-            self.ground.tree.files.get(&placed.path).is_none()
-                && !self.ground.tree.files.is_folder(&placed.path)
-                && folder.shadow(&placed.path).is_none()
-        })
-    }
-
-    /// Finds a fix for one of so many issues of a folder.
+    /// Finds a fix for one of the issues of a folder.
     pub(super) fn of_issue(
         &mut self,
         issue: &Refusal,
-        issues: usize,
+        all: &[Refusal],
     ) -> Result<Option<Fix>, ReadError> {
         let (Some(kind), Some(at)) = (issue.issue, &issue.at) else {
             return Ok(None);
         };
-        self.asked += 1;
-        if issue.actor != Actor::Author || self.asked > MOST {
+        if !self.has_budget() || issue.actor != Actor::Author {
             return Ok(None);
         }
+        let goal = Goal::Resolved { issue, all };
         match (kind, at.line) {
-            (IssueKind::NonKrmYaml | IssueKind::InvalidYaml, _) => self.ignore(&at.path),
-            (IssueKind::DuplicateIdentity, Some(line)) => self.remove(&at.path, line, issues),
-
+            (IssueKind::NonKrmYaml | IssueKind::InvalidYaml, _) => self.ignore(goal, &at.path),
+            (IssueKind::DuplicateIdentity, Some(line)) => self.remove(goal, &at.path, line),
             (IssueKind::IgnoreShadowsManaged, Some(line)) => {
-                let text = without_line(&self.text(&at.path)?.unwrap_or_default(), line);
+                let text = without_line(&self.text_of(&at.path)?.unwrap_or_default(), line);
                 let action = format!("remove line {line} from {}", at.path);
-                self.lifts(&at.path, action, Some(text), issues)
+                self.file(goal, &at.path, action, Some(text))
             }
             _ => Ok(None),
         }
     }
 
-    /// Offers a change where the folder has fewer issues with it.
-    fn lifts(
-        &mut self,
-        path: &RepoPath,
-        action: String,
-        text: Option<String>,
-        issues: usize,
-    ) -> Result<Option<Fix>, ReadError> {
-        // An empty file holds as little as one that is gone.
-        let left = self
-            .trial()
-            .issues(path, text.as_deref().unwrap_or_default())?;
-        Ok((left < issues).then(|| self.file(path, action, text)))
-    }
-
-    fn ignore(&mut self, path: &RepoPath) -> Result<Option<Fix>, ReadError> {
+    fn ignore(&mut self, goal: Goal<'_>, path: &RepoPath) -> Result<Option<Fix>, ReadError> {
         if self.ground.folder.may_hold_objects(path) {
             return Ok(None);
         }
@@ -321,18 +305,17 @@ impl<'a> Fixes<'a> {
             return Ok(None);
         };
         let line = ignore::pattern_of(below);
-        let text = with_line(&self.text(&rules)?.unwrap_or_default(), &line);
-        let hides = IgnoreRules::parse(&text).is_ok_and(|rules| rules.is_ignored(below, false));
+        let text = with_line(&self.text_of(&rules)?.unwrap_or_default(), &line);
         let action = format!("add the line {line} to {rules}");
-        Ok(hides.then(|| self.file(&rules, action, Some(text))))
+        self.file(goal, &rules, action, Some(text))
     }
 
     /// Removes the document whose name is in a line.
     fn remove(
         &mut self,
+        goal: Goal<'_>,
         path: &RepoPath,
         line: u32,
-        issues: usize,
     ) -> Result<Option<Fix>, ReadError> {
         let of_file = |document: &&Document| document.path == *path;
         let documents: Vec<&Document> = self.ground.folder.documents().filter(of_file).collect();
@@ -343,25 +326,14 @@ impl<'a> Fixes<'a> {
             return Ok(None);
         }
         if documents.len() == 1 && !self.ground.folder.holds_unnamed(path) {
-            let action = format!("remove {path}");
-            return self.lifts(path, action, None, issues);
+            return self.file(goal, path, format!("remove {path}"), None);
         }
-        let text = self.text(path)?.unwrap_or_default();
+        let text = self.text_of(path)?.unwrap_or_default();
         let Ok(text) = yaml::remove(&text, &[document.index]) else {
             return Ok(None);
         };
         let action = format!("remove the document in line {} of {path}", document.line);
-        self.lifts(path, action, Some(text), issues)
-    }
-}
-
-fn setting(action: impl Into<String>, name: &str, value: Option<String>) -> Fix {
-    Fix {
-        action: action.into(),
-        change: Change::Setting {
-            name: name.to_owned(),
-            value,
-        },
+        self.file(goal, path, action, Some(text))
     }
 }
 

@@ -2,25 +2,27 @@
 //!
 //! A [`Refusal`] appears in conditions, Events and logs, so it has no object content. An [`Explanation`] does, so it is
 //! computed only in [`Mode::Explain`](super::Mode), after planning and from the same values. It never affects a
-//! decision. Where possible, a proposed fix is verified by planning with it.
+//! decision. A fix is offered only after it has passed a trial.
 //!
 //! Reading order: [`Explanation`], `difference` (fields), `built` (built objects), `fix` (proposals), `rewrite`
-//! (candidate documents), `trial` (verification).
+//! (candidate documents), `trial` (verification) with `preserved` (what a fix must not lose).
 
 mod built;
 mod difference;
 mod fix;
+mod preserved;
 mod rewrite;
 #[cfg(test)]
 mod tests;
 mod trial;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use model::{FileTree, IssueKind, ReadError, Refusal, RepoPath, ResourceId};
+use model::{FileTree, IssueKind, Namespace, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::desired_changes::{DesiredChange, DesiredChanges};
+use super::encrypt::Encryption;
 use super::outcome::{Decision, FileEdit, FolderVerdict, Outcome};
 use super::policy::Policy;
 use super::texts::{OpenFile, Texts};
@@ -118,7 +120,9 @@ pub(super) struct PlanContext<'a> {
     pub(super) tree: FileTree<'a>,
     pub(super) folder: &'a Folder,
     pub(super) policy: &'a Policy,
-    pub(super) can_encrypt: bool,
+    pub(super) encryption: Option<&'a Encryption>,
+    /// The namespaces that feed the folder, including those of the batch.
+    pub(super) namespaces: &'a BTreeSet<Option<Namespace>>,
 }
 
 /// A refused object and all that is known of it.
@@ -145,7 +149,7 @@ pub(super) fn explain(
             found.issues.push(Explanation {
                 differences: Vec::new(),
                 supplier: cause(issue),
-                fix: fixes.of_issue(issue, issues.len())?,
+                fix: fixes.of_issue(issue, issues)?,
             });
         }
     }

@@ -356,3 +356,62 @@ fn an_item_with_tokens_that_is_not_live_is_taken_out_whole() {
         ["-- name: A", "-  value: ${A}", "-  other: ${B}"]
     );
 }
+
+#[test]
+fn a_duplicate_is_not_removed_from_a_build_or_a_directory_that_needs_it() {
+    let app = document("app", "");
+    let lists = "resources: [app.yaml]\n";
+    let environments = [("live/east/app.yaml", &*app), ("live/west/app.yaml", &app)];
+    let builds = [
+        ("live/east/kustomization.yaml", lists),
+        ("live/west/kustomization.yaml", lists),
+    ];
+    let copies = [("live/a.yaml", &*app), ("live/b.yaml", &app)];
+    let reader = |text| [&copies[..], &[("prod/kustomization.yaml", text)]].concat();
+    for (entries, remedy, action) in [
+        ([environments, builds].concat(), "at each build", ""),
+        (environments.to_vec(), "point a target at each", ""),
+        (reader("resources: [../live/b.yaml]\n"), "keep one", ""),
+        (
+            reader("resources: [../live/b.yaml]\ncrds: [x]\n"),
+            "keep one",
+            "",
+        ),
+        (
+            reader("resources: [../live/a.yaml]\n"),
+            "keep one",
+            "remove live/b.yaml",
+        ),
+    ] {
+        let files = files(&entries);
+        let outcome = plan(&files, &[], &policy(), Mode::Explain);
+        let issue = &outcome.folder.issues()[0];
+        assert!(issue.remedy.contains(remedy), "{issue}");
+        let offered = told(&files, &outcome.explanations.issues[0]).action;
+        assert_eq!(offered, action, "{entries:?}");
+    }
+}
+
+#[test]
+fn a_fix_that_lands_the_object_but_breaks_a_build_elsewhere_is_not_offered() {
+    let text = document("app", "data:\n  a: ${A}\n");
+    let patch = "resources: [../live/x.yaml]\npatches:\n- target: {name: app}\n  patch: '- {op: remove, path: /data/a}'\n";
+    let alone = files(&[("live/x.yaml", &text)]);
+    let read = files(&[("live/x.yaml", &text), ("prod/kustomization.yaml", patch)]);
+    let live = config_map("app", json!({}));
+    assert!(explained(&alone, &live, &policy()).fixed.is_some());
+    assert_eq!(explained(&read, &live, &policy()).action, "");
+}
+
+#[test]
+fn a_setting_that_only_leads_to_the_next_refusal_is_not_offered() {
+    let mut policy = policy();
+    policy.serialize_namespace = Some(false);
+    policy.source_namespaces.insert(None);
+    let live = config_map("app", json!({"a": "1"}));
+    let setting = explained(&files(&[]), &live, &policy).setting;
+    assert_eq!(setting, Some(("spec.serializeNamespace".to_owned(), None)));
+    let bare = document("app", "").replace("  namespace: team-a\n", "");
+    let files = files(&[("live/x.yaml", &bare)]);
+    assert_eq!(explained(&files, &live, &policy).setting, None);
+}
