@@ -133,6 +133,10 @@ vocabulary!(
         AmbiguousGeneration = "ambiguous-generation",
         /// The name of a new object lacks the prefix or suffix that the kustomization adds.
         NameNotBuildable = "name-not-buildable",
+        /// The folder or the file is part of a Helm chart, which is not rendered.
+        HelmChart = "helm-chart",
+        /// The folder has Jsonnet, which is not evaluated, and no manifests.
+        Jsonnet = "jsonnet",
     }
 );
 

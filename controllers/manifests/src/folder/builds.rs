@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::{FileTree, FolderPath, ObjectName, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::document::{Join, Joining};
+use super::inputs::RepositoryInputs;
 use super::position::Position;
 use super::role::Part;
 use crate::kustomize::{self, BuildError, Cache, Graph, Render, Rendered, Resource};
@@ -15,6 +16,7 @@ use crate::kustomize::{self, BuildError, Cache, Graph, Render, Rendered, Resourc
 pub(crate) struct Builds {
     cache: Cache,
     graph: Graph,
+    pub(super) inputs: RepositoryInputs,
     builds: BTreeMap<FolderPath, Build>,
     issues: Vec<Refusal>,
     /// Nested builds that cannot be rendered and that the folder's own kustomization does not read.
@@ -46,11 +48,6 @@ pub(crate) struct Made {
 }
 
 impl Builds {
-    /// Whether nothing is built.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.graph.folders().next().is_none()
-    }
-
     /// Updates the builds to a tree; `starts` are the directories with a kustomization. Only builds whose inputs
     /// changed are rendered again. Returns whether any was.
     pub(crate) fn update(
@@ -60,11 +57,7 @@ impl Builds {
         starts: &BTreeSet<FolderPath>,
         joining: &Joining,
     ) -> Result<bool, ReadError> {
-        if starts.is_empty() {
-            let changed = !self.is_empty();
-            *self = Self::default();
-            return Ok(changed);
-        }
+        self.inputs.update(tree, &mut self.cache)?;
         let starts = starts.iter().cloned();
         self.graph = kustomize::graph_of(tree, starts, &mut self.cache)?;
         let roots: Vec<FolderPath> = self.graph.roots(folder).into_iter().cloned().collect();
@@ -104,7 +97,10 @@ impl Builds {
                 Err(BuildError::Unreadable(error)) => return Err(error),
             }
         }
-        let parts = parts(&self.graph);
+        let mut parts = parts(&self.graph);
+        for path in self.inputs.below(folder) {
+            parts.entry(path.clone()).or_insert(Part::Input);
+        }
         changed |= parts != self.parts || issues != self.issues;
         self.parts = parts;
         self.issues = issues;
@@ -263,7 +259,7 @@ pub(super) fn join(object: &Rendered, joining: &Joining) -> Join {
 
 /// Returns how each file that a kustomization references is used. A file listed as a resource counts as manifests,
 /// whatever else reads it.
-fn parts(graph: &Graph) -> BTreeMap<RepoPath, Part> {
+pub(super) fn parts(graph: &Graph) -> BTreeMap<RepoPath, Part> {
     let mut parts = BTreeMap::new();
     let readers: Vec<_> = graph
         .folders()

@@ -33,6 +33,7 @@ impl Folder {
         self.unbuildable(&mut issues);
         self.duplicates(&mut issues);
         self.clashes(&mut issues);
+        self.name_packages(&mut issues);
         issues.extend(self.too_large());
         if issues.is_empty() {
             return Ok(AcceptedFolder(self));
@@ -62,7 +63,7 @@ impl Folder {
     }
 
     /// Whether a kustomization of the folder is beside a file or above it.
-    fn is_governed(&self, path: &RepoPath) -> bool {
+    pub(super) fn is_governed(&self, path: &RepoPath) -> bool {
         governing(self.builds.graph(), path, &self.path).is_some()
     }
 
@@ -153,7 +154,7 @@ impl Folder {
                         first.path,
                         first.name_line
                     ),
-                    "keep one of the two documents",
+                    duplicate_remedy(&first.path, &document.path),
                 );
                 issues.push(with_field(issue, "metadata.name"));
             }
@@ -174,6 +175,12 @@ impl Folder {
             let [first, others @ ..] = &places[..] else {
                 continue;
             };
+            let root_of = |place: &DocumentLocation| {
+                let found = made
+                    .iter()
+                    .find(|it| self.place(it).as_ref() == Some(place));
+                found.map(|made| &made.root)
+            };
             for place in others {
                 let line = |place: &DocumentLocation| {
                     self.document(place).map(|document| document.name_line)
@@ -185,7 +192,12 @@ impl Folder {
                     line(place),
                     Actor::Author,
                     format!("duplicate {id}: first defined in {}{of_first}", first.0),
-                    "keep one of the two documents",
+                    match (root_of(first), root_of(place)) {
+                        (Some(one), Some(other)) if one != other => format!(
+                            "the builds {one} and {other} each need their copy, so point a target at each build"
+                        ),
+                        _ => duplicate_remedy(&first.0, &place.0),
+                    },
                 );
                 issues.push(with_field(issue, "metadata.name"));
             }
@@ -206,4 +218,15 @@ impl Folder {
             "split the folder into several",
         ))
     }
+}
+
+/// Returns the remedy for two documents of one object. Directories are often environments, which each need theirs.
+fn duplicate_remedy(first: &RepoPath, second: &RepoPath) -> String {
+    let (one, other) = (first.parent(), second.parent());
+    if one == other {
+        return "keep one of the two documents".to_owned();
+    }
+    format!(
+        "if {one} and {other} are applied separately, point a target at each; otherwise keep one of the two documents"
+    )
 }

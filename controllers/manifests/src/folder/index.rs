@@ -11,6 +11,7 @@ use model::{
 use super::builds::{Builds, Made};
 use super::document::{Claim, Document, Join, Joining};
 use super::issue::invalid_rules;
+use super::packages::Packages;
 use super::position::Position;
 use super::prepared::{Prepared, PreparedQueue, read_file};
 use super::recipients::RecipientIndex;
@@ -43,6 +44,7 @@ pub struct Folder {
     /// The kustomizations that are not hidden.
     kustomizations: BTreeSet<RepoPath>,
     pub(super) builds: Builds,
+    pub(super) packages: Packages,
     /// The referenced values files, with their reference counts.
     pub(super) values_files: BTreeMap<RepoPath, usize>,
     pub(super) facts: FolderFacts,
@@ -112,6 +114,7 @@ impl Folder {
             faulty: BTreeSet::new(),
             kustomizations: BTreeSet::new(),
             builds: Builds::default(),
+            packages: Packages::default(),
             values_files: BTreeMap::new(),
             facts: FolderFacts::default(),
             bytes: 0,
@@ -144,6 +147,17 @@ impl Folder {
     ) -> Result<Self, ReadError> {
         let mut folder = Self::new(path);
         folder.update_prepared(tree, joining, PreparedQueue::new(pieces))?;
+        Ok(folder)
+    }
+
+    /// Reads another folder of the same tree, without searching the repository for kustomizations again.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn read_other(&self, tree: FileTree<'_>, path: FolderPath) -> Result<Self, ReadError> {
+        let mut folder = Self::new(path);
+        folder.builds.inputs = self.builds.inputs.clone();
+        folder.update(tree, &self.joining)?;
         Ok(folder)
     }
 
@@ -298,6 +312,7 @@ impl Folder {
         changes: Vec<FileChange>,
         prepared: &mut PreparedQueue<'_>,
     ) -> Result<(), ReadError> {
+        self.packages.update(tree, &self.path, &changes)?;
         let is_first = self.scanned.is_empty();
         if is_first {
             self.claims.reserve(changes.len());

@@ -6,7 +6,8 @@
 //! builds represents the rendered object.
 //!
 //! Reading order: `role` (file roles), [`document`](Document) (document identity), `helm` (values files), `scan` (one
-//! file), `prepared` (parallel scans), `builds` (rendered kustomizations), `index` (the whole folder), `classify`
+//! file), `prepared` (parallel scans), `builds` (rendered kustomizations), `inputs` (files that other builds read),
+//! `packages` (Helm charts and Jsonnet), `index` (the whole folder), `classify`
 //! (validation), `accepted` (planner queries). Helpers: `issue` (refusals), `digest` (content hashes), `texts` (string
 //! interning).
 
@@ -18,7 +19,9 @@ mod digest;
 mod document;
 mod helm;
 mod index;
+mod inputs;
 mod issue;
+mod packages;
 mod position;
 mod prepared;
 mod recipients;

@@ -111,6 +111,10 @@ impl Planner<'_, '_> {
             let refusal = refuse::unrendered(id, &placed.path, root);
             return Some(Decision::refused(refusal));
         }
+        if let Some(chart) = self.folder.chart_around(&placed.path) {
+            let refusal = refuse::inside_chart(id, &placed.path, &chart.parent());
+            return Some(Decision::refused(refusal));
+        }
         if let Some(shadow) = self.folder.shadow(&placed.path) {
             let refusal = refuse::shadowed(id, &placed.path, &shadow);
             return Some(Decision::refused(refusal));

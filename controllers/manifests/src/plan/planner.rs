@@ -160,6 +160,11 @@ impl<'a, 's> Planner<'a, 's> {
             if self.matches_its_template(id, object)? {
                 return Ok(Some(Decision::NoChange));
             }
+            if let Some(document) = document.filter(|it| folder.is_chart_template(&it.path)) {
+                return Ok(Some(Decision::refused(refuse::chart_template(
+                    id, document,
+                ))));
+            }
             if let (None, [made, ..]) = (document, folder.made(id)) {
                 return self.match_base(id, made, object).map(Some);
             }
@@ -216,6 +221,9 @@ impl<'a, 's> Planner<'a, 's> {
         let mut value = comparable(document, held, object, self.policy);
         if yaml::same(held, &value) {
             return Ok(Decision::NoChange);
+        }
+        if self.folder.is_chart_template(&document.path) {
+            return Ok(Decision::refused(refuse::chart_template(id, document)));
         }
         if let Some(divergence) = divergences(held, &value).first() {
             let line = open.line_of(document, &divergence.field);
@@ -299,6 +307,9 @@ impl<'a, 's> Planner<'a, 's> {
             self.built_removals.insert(id.clone());
             return Decision::Removed { path };
         };
+        if folder.is_chart_template(&path) {
+            return Decision::refused(refuse::chart_template(id, document));
+        }
         if document.encrypted && self.is_mixed(&path) {
             // Plain documents would stay behind in a file for encrypted ones.
             return Decision::refused(refuse::mixed_file(id, document));

@@ -554,6 +554,25 @@ pub(crate) fn closed_build(path: &RepoPath) -> Refusal {
     )
 }
 
+/// A new document would be inside a Helm chart.
+pub(crate) fn inside_chart(id: &ResourceId, path: &RepoPath, chart: &FolderPath) -> Refusal {
+    let message = format!(
+        "{id} would be written to {path}, inside the Helm chart {chart}, which does not read it as a plain manifest"
+    );
+    let remedy = "point spec.path or spec.placement at a directory outside of the chart";
+    of_object(id, of_build(IssueKind::HelmChart, path, message, remedy))
+}
+
+/// The object's document is a template of a Helm chart.
+pub(crate) fn chart_template(id: &ResourceId, document: &Document) -> Refusal {
+    Refusal {
+        issue: Some(IssueKind::HelmChart),
+        message: format!("{id} comes from a template of a Helm chart, which is never written"),
+        remedy: "change the chart or its values in Git".to_owned(),
+        ..edit_refusal(id, at_document(document))
+    }
+}
+
 /// Two files that no kustomization lists have the object.
 pub(crate) fn duplicate(id: &ResourceId, document: &Document, other: &Document) -> Refusal {
     Refusal {

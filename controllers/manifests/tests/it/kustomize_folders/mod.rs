@@ -11,6 +11,7 @@ mod added_metadata;
 mod batches;
 mod copied;
 mod encrypted;
+mod foreign_inputs;
 mod generations;
 mod keyed_lists;
 mod namespaces;

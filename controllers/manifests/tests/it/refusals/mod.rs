@@ -124,6 +124,7 @@ fn other_home_of_issue(issue: IssueKind) -> Option<&'static str> {
         IssueKind::AmbiguousGeneration | IssueKind::NameNotBuildable => {
             Some("the tests of names that change")
         }
+        IssueKind::HelmChart | IssueKind::Jsonnet => Some("the tests of packages"),
         IssueKind::UnresolvedKrm | IssueKind::OutOfScope => Some("the offline commands"),
     }
 }

@@ -1,0 +1,57 @@
+//! Files of the folder that a build elsewhere reads as something other than manifests.
+
+use manifests::{Folder, Mode, PruneMode};
+use model::TypeId;
+
+use super::{config, removal};
+use crate::support::Bed;
+
+const PROD: &str = "prod/kustomization.yaml";
+const INPUT: &str = "apps/input.yaml";
+const PATCHED: &str = "patches: [{path: ../apps/input.yaml}]\n";
+
+#[test]
+fn an_input_of_another_build_is_not_edited_removed_or_a_duplicate() {
+    for entry in [
+        PATCHED,
+        "patchesStrategicMerge: [../apps/input.yaml]\n",
+        "configMapGenerator: [{name: g, files: [../apps/input.yaml]}]\n",
+        "transformers: [../apps/input.yaml]\n",
+        "configurations: [../apps/input.yaml]\n",
+        "replacements: [{path: ../apps/input.yaml}]\n",
+        "helmCharts: [{name: c, valuesFile: ../apps/input.yaml}]\n",
+    ] {
+        let input = config("a", "prod");
+        let mut bed = Bed::new().with(PROD, entry).with(INPUT, &input);
+        bed.policy.prune = PruneMode::Always;
+        let sweep = bed.sweep(TypeId::new("", "configmaps"), &[], Vec::new());
+        assert!(bed.apply(&[sweep, removal("a")]).is_empty(), "{entry}");
+        bed.mirror(&config("a", "x"));
+        assert_eq!(bed.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
+        assert_eq!(bed.text(INPUT), input, "{entry}");
+    }
+}
+
+#[test]
+fn a_kept_index_follows_the_kustomizations_outside_of_its_folder() {
+    let mut bed = Bed::new().with(INPUT, &config("a", "x"));
+    let mut folder = Folder::new(bed.policy.folder.clone());
+    let mut documents = |bed: &Bed| {
+        let tree = bed.files.tree();
+        manifests::plan(&mut folder, tree, &[], &bed.policy, Mode::Inspect, None).unwrap();
+        folder.documents().count()
+    };
+    assert_eq!(documents(&bed), 1);
+    bed.put(PROD, PATCHED);
+    assert_eq!(documents(&bed), 0);
+    bed.put(PROD, "resources: [../apps/input.yaml]\n");
+    assert_eq!(documents(&bed), 1);
+    bed.put(PROD, "transformers: [t.yaml]\n");
+    bed.put("prod/t.yaml", "");
+    assert_eq!(documents(&bed), 1);
+    let transformer = "apiVersion: builtin\nkind: PatchTransformer\nmetadata: {name: t}\npath: ../apps/input.yaml\n";
+    bed.put("prod/t.yaml", transformer);
+    assert_eq!(documents(&bed), 0);
+    bed.remove("prod/t.yaml");
+    assert_eq!(documents(&bed), 1);
+}

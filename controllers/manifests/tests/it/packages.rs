@@ -1,0 +1,118 @@
+//! Helm charts and Jsonnet are named, and nothing is written that their tools would not read.
+
+use manifests::Mode;
+use model::{FolderPath, IssueKind};
+
+use crate::support::Bed;
+
+const CHART: &str = "apiVersion: v2\nname: shop\nversion: 1.0.0\n";
+const TEMPLATE: &str = "{{- if .Values.on }}\nkind: ConfigMap\nmetadata: {}\n{{- end }}\n";
+const RULES: &str = "apps/.gittargetignore";
+
+fn config(name: &str, value: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n  namespace: demo\ndata:\n  key: {value}\n"
+    )
+}
+
+fn with_chart(directory: &str) -> Bed {
+    Bed::new()
+        .with(&format!("{directory}/Chart.yaml"), CHART)
+        .with(&format!("{directory}/values.yaml"), "on: true\n")
+}
+
+/// Asserts that the folder has exactly one issue, which suggests no change of a file.
+#[track_caller]
+fn assert_named(mut bed: Bed, kind: IssueKind, path: &str) {
+    let outcome = bed.plan(&[], Mode::Explain);
+    let [issue] = outcome.folder.issues() else {
+        panic!("{:?}", outcome.folder);
+    };
+    let at = issue.at.as_ref().unwrap();
+    assert_eq!((issue.issue, at.path.as_str()), (Some(kind), path));
+    assert!(!issue.remedy.contains(".gittargetignore"), "{issue}");
+    assert_eq!(outcome.explanations.issues[0].fix, None);
+}
+
+#[test]
+fn a_chart_is_named_once_also_if_its_files_are_ignored() {
+    for directory in ["apps", "apps/shop"] {
+        let file = |name: &str| format!("{directory}/{name}");
+        let umbrella = with_chart(directory);
+        let ignored = umbrella.clone().with(RULES, "Chart.yaml\nvalues.yaml\n");
+        let full = umbrella
+            .clone()
+            .with(&file("templates/a.yaml"), TEMPLATE)
+            .with(&file("charts/sub/Chart.yaml"), CHART);
+        let fixed = ignored
+            .clone()
+            .with(&file("templates/b.yaml"), &config("b", "x"));
+        let beside = umbrella.clone().with("apps/a.yaml", &config("a", "x"));
+        for bed in [umbrella, ignored, full, fixed, beside] {
+            assert_named(bed, IssueKind::HelmChart, &file("Chart.yaml"));
+        }
+    }
+}
+
+#[test]
+fn a_folder_inside_a_chart_needs_manifests_of_its_own() {
+    let inside = |folder: &str| {
+        let mut bed = with_chart("apps")
+            .with("apps/templates/a.yaml", TEMPLATE)
+            .with("apps/ci/values.yaml", "on: false\n")
+            .with("apps/deploy/a.yaml", &config("a", "x"));
+        bed.policy.folder = FolderPath::new(folder).unwrap();
+        bed
+    };
+    for folder in ["apps/templates", "apps/ci", "apps/new"] {
+        assert_named(inside(folder), IssueKind::HelmChart, "apps/Chart.yaml");
+    }
+    assert!(!inside("apps/deploy").mirror(&config("b", "x")).is_empty());
+}
+
+#[test]
+fn jsonnet_without_manifests_is_named() {
+    let bed = Bed::new()
+        .with("apps/lib.libsonnet", "{}")
+        .with("apps/main.jsonnet", "{}")
+        .with("apps/data.yaml", "a: 1\n");
+    let ignored = bed.clone().with(RULES, "main.jsonnet\ndata.yaml\n");
+    for bed in [bed, ignored] {
+        assert_named(bed, IssueKind::Jsonnet, "apps/main.jsonnet");
+    }
+}
+
+#[test]
+fn manifests_beside_a_chart_or_jsonnet_are_edited_and_created() {
+    let chart = with_chart("apps/shop");
+    for bed in [
+        chart.clone().with(RULES, "/shop/\n"),
+        chart.clone().with(RULES, "Chart.yaml\nvalues.yaml\n"),
+        chart.with("apps/kustomization.yaml", "resources: [a.yaml]\n"),
+        with_chart("apps").with("apps/kustomization.yaml", "resources: [a.yaml]\n"),
+        Bed::new().with("apps/main.jsonnet", "{}"),
+        Bed::new().with("apps/Chart.yaml", &config("chart", "x")),
+    ] {
+        let mut bed = bed.with("apps/a.yaml", &config("a", "x"));
+        assert_eq!(bed.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
+        assert!(!bed.mirror(&config("b", "x")).is_empty());
+    }
+}
+
+#[test]
+fn nothing_is_written_into_a_chart_of_an_accepted_folder() {
+    let mut bed = with_chart("apps/demo")
+        .with(RULES, "Chart.yaml\nvalues.yaml\n")
+        .with("apps/a.yaml", &config("a", "x"))
+        .with(
+            "apps/demo/templates/t.yaml",
+            &config("t", "'{{ .Values.on }}'"),
+        );
+    for name in ["new", "t"] {
+        let refusal = bed.refused(&config(name, "z"));
+        assert_eq!(refusal.issue, Some(IssueKind::HelmChart), "{name}");
+    }
+    let id = crate::support::id("", "configmaps", "t");
+    let outcome = bed.apply(&[manifests::Intent::Remove { id }]);
+    assert!(outcome.is_empty() && outcome.refusals().count() == 1);
+}
