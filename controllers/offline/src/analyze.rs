@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::{iter, thread};
@@ -9,7 +10,7 @@ use std::{iter, thread};
 use anyhow::Context as _;
 use manifests::folder::{Folder, Joining, Prepared};
 use manifests::kustomize::supplier::additions;
-use model::{Directory, FileTree, Files, FolderPath, Layout, Node, ReadError};
+use model::{Directory, FileTree, Files, FolderPath, IssueKind, Layout, Node, ReadError};
 use serde_json::json;
 
 use super::arguments::{Analyze, AnalyzeOutput};
@@ -18,7 +19,7 @@ use super::explained::SupplierReport;
 use super::objects::{Types, read_standard_input_once};
 use super::plan::diagnostics;
 use super::report::{AnalyzeReport, BuildReport, BuiltReport, FolderReport, Issue, LayoutReport};
-use super::{Problem, Verdict, print};
+use super::{Problem, Verdict, print, recursion};
 
 /// Files per scan batch. Small, so that large files do not leave the other threads idle.
 const PIECE: usize = 64;
@@ -34,13 +35,8 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
     let disk = Disk::read(&arguments.folder)?;
     let whole = read_whole(&disk, &joining).map_err(unread)?;
     let mut folders = Vec::new();
-    find_folders(
-        disk.tree(),
-        FolderPath::root(),
-        &whole,
-        &joining,
-        &mut folders,
-    )?;
+    find_folders(disk.tree(), &whole, &mut folders)?;
+    let plain = plain_folders(folders.iter().filter(|folder| folder.accepted));
     let report = AnalyzeReport {
         folder: classify(&whole),
         inventory: inventory(&whole),
@@ -56,7 +52,9 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
                 })
                 .collect(),
             unrendered_notes(&whole),
+            package_notes(&arguments.folder, &whole),
             sops_config_notes(disk.tree().files, &folders),
+            recursion::notes(disk.tree(), &whole, &plain).map_err(unread)?,
         ]
         .concat(),
         suggested_git_targets: folders
@@ -123,9 +121,7 @@ fn classify(folder: &Folder) -> FolderReport {
 /// in them that might.
 fn find_folders(
     tree: FileTree<'_>,
-    path: FolderPath,
     folder: &Folder,
-    joining: &Joining,
     found: &mut Vec<FolderReport>,
 ) -> Result<(), Problem> {
     let report = classify(folder);
@@ -135,7 +131,7 @@ fn find_folders(
     {
         // One target is one environment: each root has one of its own.
         for root in roots {
-            let inner = Folder::read(tree, root, joining).map_err(unread)?;
+            let inner = folder.read_other(tree, root).map_err(unread)?;
             found.push(classify(&inner));
         }
         return Ok(());
@@ -146,17 +142,58 @@ fn find_folders(
         }
         return Ok(());
     }
-    let before = found.len();
-    for name in folders_in(tree.files, &path) {
+    let (before, path) = (found.len(), folder.path());
+    for name in folders_in(tree.files, path) {
         let below = path.join(&name).map_err(|error| error.to_string())?;
         let below = FolderPath::new(below.as_str()).map_err(|error| error.to_string())?;
-        let inner = Folder::read(tree, below.clone(), joining).map_err(unread)?;
-        find_folders(tree, below, &inner, joining, found)?;
+        let inner = folder.read_other(tree, below).map_err(unread)?;
+        find_folders(tree, &inner, found)?;
+    }
+    if is_package(folder) {
+        // Its subfolders hold templates, examples and libraries. Only a kustomization is likely to be applied.
+        let inner = found.split_off(before).into_iter();
+        found.extend(inner.filter(|it| !it.layout.render_roots.is_empty()));
     }
     if found.len() == before && holds_something {
         found.push(report);
     }
     Ok(())
+}
+
+/// Whether a folder is refused because it is itself a Helm chart or a Jsonnet project.
+fn is_package(folder: &Folder) -> bool {
+    let issues = folder.accept().err().unwrap_or_default();
+    issues.iter().any(|issue| {
+        matches!(issue.issue, Some(IssueKind::HelmChart | IssueKind::Jsonnet))
+            && issue.at.as_ref().map(|at| at.path.parent()).as_ref() == Some(folder.path())
+    })
+}
+
+fn plain_folders<'a>(folders: impl Iterator<Item = &'a FolderReport>) -> Vec<FolderPath> {
+    let plain = folders.filter(|folder| folder.layout.mode == Some("Plain"));
+    let paths = plain.filter_map(|folder| FolderPath::new(folder.path.as_str()).ok());
+    paths.collect()
+}
+
+/// Names Jsonnet beside manifests, and a chart above the analyzed directory, which the folder's issues do not show.
+fn package_notes(directory: &Path, folder: &Folder) -> Vec<String> {
+    let mut notes = Vec::new();
+    if let Some(path) = folder.jsonnet_file().filter(|_| folder.accept().is_ok()) {
+        notes.push(format!(
+            "{path} is Jsonnet, which is not evaluated; a watched object that it makes would get a document too"
+        ));
+    }
+    let directory = directory.canonicalize().unwrap_or_default();
+    let below_root = directory.ancestors();
+    let below_root = below_root.take_while(|it| !it.join(".git").exists());
+    let mut charts = below_root.filter_map(|it| Some(it.parent()?.join("Chart.yaml")));
+    if let Some(chart) = charts.find(|it| it.is_file()) {
+        notes.push(format!(
+            "the folder is inside a Helm chart ({}); analyze the repository's root to see whether a target may use it",
+            chart.display()
+        ));
+    }
+    notes
 }
 
 fn folders_in(files: &Files, path: &FolderPath) -> Vec<String> {
@@ -288,12 +325,8 @@ fn unrendered_notes(folder: &Folder) -> Vec<String> {
 
 /// Warns about each `.sops.yaml` in a plain folder, which Flux can mistake for a manifest.
 fn sops_config_notes(files: &Files, folders: &[FolderReport]) -> Vec<String> {
-    let plain = folders
-        .iter()
-        .filter(|folder| folder.layout.mode == Some("Plain"));
-    let plain = plain.filter_map(|folder| FolderPath::new(folder.path.as_str()).ok());
     let mut notes = Vec::new();
-    for folder in plain {
+    for folder in plain_folders(folders.iter()) {
         let below = files.changes_since_below(&Files::default(), &folder);
         let configs = below
             .iter()

@@ -13,6 +13,7 @@ mod explained;
 mod objects;
 mod plan;
 mod question;
+mod recursion;
 mod report;
 
 use std::io::{self, Write as _};

@@ -876,7 +876,7 @@ fn what_makes_a_file_no_manifest_is_told_where_it_stands() {
     }
     let report = json(&run(dir.path(), &["analyze", "b", "-o", "json"], ""));
     let notes = report["diagnostics"].as_array().unwrap();
-    assert_eq!(notes.len(), 1, "{report}");
+    assert_eq!(notes.len(), 2, "{report}");
     assert!(
         notes[0].as_str().unwrap().contains("is encrypted"),
         "{report}"
@@ -1359,4 +1359,46 @@ fn with_an_applier_only_what_the_folder_supplies_is_planned() {
     assert_eq!(added(&report), "+  more: text");
     let (_, report) = plan("--path other --before before.json", &edit);
     assert_eq!(report["refusals"][0]["code"], "AppliedElsewhere");
+}
+
+#[test]
+fn analyze_warns_where_argo_cd_would_not_read_the_subfolders_of_new_objects() {
+    let application = |source: &str| {
+        format!(
+            "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: shop, namespace: argocd}}\nspec: {{source: {source}}}\n"
+        )
+    };
+    for (source, wanted) in [
+        (
+            "{path: ./apps}",
+            Some("shop.yaml: Application shop syncs apps without directory.recurse"),
+        ),
+        (
+            "{path: elsewhere}",
+            Some("new objects go to subfolders of ."),
+        ),
+        ("{path: ., directory: {recurse: true}}", None),
+    ] {
+        let dir = repository(&[("apps/app.yaml", APP), ("shop.yaml", &application(source))]);
+        let output = run(dir.path(), &["analyze", ".", "-o", "json"], "");
+        assert_eq!(code(&output), 0);
+        let notes = json(&output)["diagnostics"].to_string();
+        let sought = wanted.unwrap_or("directory.recurse");
+        assert_eq!(notes.contains(sought), wanted.is_some(), "{notes}");
+    }
+}
+
+#[test]
+fn analyze_names_a_chart_and_suggests_no_target_inside_it() {
+    let dir = repository(&[
+        ("chart/Chart.yaml", "apiVersion: v2\nname: shop\n"),
+        ("chart/examples/app.yaml", APP),
+        ("chart/ci/values.yaml", "a: 1\n"),
+    ]);
+    let report = json(&run(dir.path(), &["analyze", ".", "-o", "json"], ""));
+    assert_eq!(report["folders"][0]["path"], "chart");
+    assert_eq!(report["folders"][0]["issues"][0]["issue"], "helm-chart");
+    assert!(report["suggestedGitTargets"][0].is_null(), "{report}");
+    let inside = run(dir.path(), &["analyze", "chart/examples"], "");
+    assert!(text(&inside.stdout).contains("inside a Helm chart"));
 }
