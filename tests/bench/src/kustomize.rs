@@ -58,7 +58,7 @@ fn measure(what: &str, overlays: usize, objects: usize) -> Result<()> {
     Ok(())
 }
 
-fn policy() -> Result<Policy> {
+pub(crate) fn policy() -> Result<Policy> {
     let types = manifests::folder::built_in_types(&Sensitivity::default());
     let catalog = types.iter().collect::<TypeCatalog>();
     Ok(Policy::new(FolderPath::new("overlays")?, catalog))
@@ -145,7 +145,7 @@ impl Repository {
     }
 }
 
-fn deployment(at: usize, namespace: Option<&str>, tag: &str) -> String {
+pub(crate) fn deployment(at: usize, namespace: Option<&str>, tag: &str) -> String {
     let metadata = match namespace {
         Some(namespace) => {
             format!("{{name: app-{at:03}, namespace: {namespace}, labels: {{team: t}}}}")
@@ -157,7 +157,7 @@ fn deployment(at: usize, namespace: Option<&str>, tag: &str) -> String {
     )
 }
 
-fn live(text: &str) -> Result<Arc<DesiredObject>> {
+pub(crate) fn live(text: &str) -> Result<Arc<DesiredObject>> {
     let mut values = manifests::yaml::values(text)?;
     let value = values.pop().context("a document")?;
     let served = ServedType {

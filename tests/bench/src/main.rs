@@ -8,6 +8,7 @@
 
 mod folder;
 mod kustomize;
+mod live_edit;
 mod publish;
 
 use std::time::Instant;
@@ -40,9 +41,12 @@ fn main() -> Result<()> {
     match part {
         "planning" => planning(&sizes),
         "overlays" => kustomize::run(&sizes),
+        "live-edit" => live_edit::run(&sizes),
         "large-file" => large_file(sizes.first().copied().unwrap_or(LARGE_FILE)),
         "git" => publish::run(&sizes),
-        _ => anyhow::bail!("there is no part {part}: planning, overlays, large-file or git"),
+        _ => anyhow::bail!(
+            "there is no part {part}: planning, overlays, live-edit, large-file or git"
+        ),
     }
 }
 
@@ -58,6 +62,7 @@ fn planning(sizes: &[usize]) -> Result<()> {
         measure(*size)?;
     }
     kustomize::run(&[])?;
+    live_edit::run(&[])?;
     accepted()
 }
 
