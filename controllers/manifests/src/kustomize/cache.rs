@@ -1,4 +1,4 @@
-//! Cache of parsed files, shared between builds.
+//! Cache of parsed files and recent renders, shared between builds.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use super::manifest::Manifests;
 use super::node::FileId;
 use super::parse::Kustomization;
 use super::read::Purpose;
+use super::reuse::Recent;
 
 /// Parsed files by path and content, for successive builds of one repository. An unchanged file is parsed once, however
 /// many builds read it. Stores parsed values, not source text.
@@ -18,6 +19,7 @@ pub struct Cache {
     paths: Vec<RepoPath>,
     ids: HashMap<RepoPath, FileId>,
     kept: HashMap<FileId, Kept>,
+    pub(super) recent: Recent,
 }
 
 /// A cache entry, valid while the file's content is unchanged.
@@ -30,8 +32,9 @@ struct Kept {
 }
 
 impl Cache {
-    /// Evicts the files that are no longer needed.
+    /// Evicts the files that are no longer needed, and the renders that read them.
     pub fn retain(&mut self, mut is_wanted: impl FnMut(&RepoPath) -> bool) {
+        self.recent.retain(&mut is_wanted);
         let paths = &self.paths;
         self.kept
             .retain(|file, _| paths.get(index(*file)).is_some_and(&mut is_wanted));

@@ -13,6 +13,7 @@ use super::lines::offset;
 use super::manifest::{Manifests, too_large, unreadable_manifests};
 use super::merge::Texts;
 use super::node::{FileId, Site};
+use super::overlay::content_id;
 use super::parse::{Kustomization, parse};
 
 use super::read::{Purpose, manifests};
@@ -37,6 +38,30 @@ impl Reads {
     /// Whether this tree has the same entries at all recorded paths.
     pub fn hold_for(&self, files: &Files) -> bool {
         self.0.iter().all(|(path, seen)| see(files, path) == *seen)
+    }
+
+    /// Returns what a tree has at the recorded paths, and the files among them whose content differs. Returns `None` if
+    /// anything but content differs.
+    pub(super) fn compare(
+        &self,
+        tree: FileTree<'_>,
+    ) -> Result<Option<(Self, Vec<RepoPath>)>, ReadError> {
+        let (mut reads, mut changed) = (self.clone(), Vec::new());
+        for (path, seen) in &mut reads.0 {
+            match (*seen, see(tree.files, path)) {
+                (before, now) if before == now => {}
+                (Seen::File(before), Seen::File(now)) => {
+                    *seen = Seen::File(now);
+                    // Committing a file of an overlay changes its id, but not its content.
+                    let content = tree.contents.read(&now)?;
+                    if !matches!(content, Content::Bytes(it) if content_id(&it) == before) {
+                        changed.push(path.clone());
+                    }
+                }
+                _ => return Ok(None),
+            }
+        }
+        Ok(Some((reads, changed)))
     }
 
     /// Returns every accessed path, including those that do not exist.

@@ -11,7 +11,7 @@
 //! `replicas`, `images`, `replacements`, `references` and `vars`; `derived` (computed values) and `opaque` (inputs that
 //! are not rendered); [`supplier`] (the line that supplies a value); [`mod@change`] (editing inputs) with
 //! `written_names`; [`register`] (listing files), [`remove`] (deleting generated and inherited objects) and `layout`
-//! (which kustomization receives new documents).
+//! (which kustomization receives new documents); `reuse` (what a build takes from the one before).
 
 pub mod change;
 pub mod generator;
@@ -55,6 +55,7 @@ pub mod register;
 pub mod remove;
 mod replacements;
 mod replicas;
+mod reuse;
 mod scalar;
 mod selector;
 mod settings;
@@ -68,6 +69,7 @@ mod vars;
 mod written_names;
 
 use std::borrow::Cow;
+use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -111,9 +113,21 @@ pub struct Render {
     tables: Arc<tables::Tables>,
 }
 
-/// An object of a render.
+/// An object of a render. Successive renders share the objects that they have in common.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Rendered {
+pub struct Rendered(Arc<RenderedObject>);
+
+impl Deref for Rendered {
+    type Target = RenderedObject;
+
+    fn deref(&self) -> &RenderedObject {
+        &self.0
+    }
+}
+
+/// The content of a [`Rendered`].
+#[derive(Debug, PartialEq)]
+pub struct RenderedObject {
     /// The document or generator entry that produced it.
     pub origin: Origin,
     /// Its content.
@@ -152,6 +166,26 @@ impl Render {
 }
 
 impl Rendered {
+    fn new(object: object::Object) -> Self {
+        Self(Arc::new(RenderedObject {
+            origin: object.origin,
+            id: object.id(),
+            previous: object.previous,
+            stem: object.stem,
+            referrers: object.referrers,
+            is_merged: object.is_merged,
+            restated: object.restated,
+            before_patches: object.before_patches,
+            unreferenced: written_names::unreferenced(&object.node),
+            node: object.node,
+        }))
+    }
+
+    /// Whether a build took it over from another one instead of rendering it again.
+    pub fn is_shared_with(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
     /// Returns its name for messages.
     pub(crate) fn title(&self) -> String {
         match self.namespace() {
@@ -188,7 +222,8 @@ impl Rendered {
 
     /// Whether it is as in an earlier build, apart from content hashes.
     pub(crate) fn is_unchanged_since(&self, before: &Self) -> bool {
-        self.node.says_as(&before.node)
+        self.is_shared_with(before)
+            || self.node.says_as(&before.node)
             || (self.node.has_piece(&node::PieceSource::Hash)
                 && self.agrees_with(&before.node.to_value()))
     }
@@ -224,7 +259,7 @@ pub fn build(tree: FileTree<'_>, root: &FolderPath) -> Result<Render, BuildError
     build_with(tree, root, &mut Cache::default())
 }
 
-/// Builds the kustomization of a folder, reusing cached files.
+/// Builds the kustomization of a folder, reusing cached files and renders.
 ///
 /// # Errors
 /// Returns why there is no result, as [`build()`] does.
@@ -243,6 +278,18 @@ fn build_unguarded(
     root: &FolderPath,
     cache: &mut Cache,
 ) -> Result<Render, BuildError> {
+    let earlier = cache.recent.get(root);
+    if let Some(earlier) = earlier
+        && let Some((reads, changed)) = earlier.render.reads.compare(tree)?
+        && changed.is_empty()
+    {
+        let render = Render {
+            reads,
+            ..earlier.render.clone()
+        };
+        cache.recent.keep(root, &render);
+        return Ok(render);
+    }
     let mut loader = Loader::new(tree, cache);
     let graph = Graph::survey(&mut loader, [root.clone()])?;
     let issues = graph.issues(root);
@@ -257,27 +304,17 @@ fn build_unguarded(
         }
         BuildError::Unreadable(_) => error,
     })?;
-    let objects = built.objects.into_iter().map(|object| Rendered {
-        origin: object.origin,
-        id: object.id(),
-        previous: object.previous,
-        stem: object.stem,
-        referrers: object.referrers,
-        is_merged: object.is_merged,
-        restated: object.restated,
-        before_patches: object.before_patches,
-        unreferenced: written_names::unreferenced(&object.node),
-        node: object.node,
-    });
-    let objects = objects.collect();
+    let objects = built.objects.into_iter().map(Rendered::new).collect();
     let (files, reads) = loader.finish();
-    Ok(Render {
+    let render = Render {
         files,
         objects,
         reads,
         unrendered: built.unrendered,
         tables: built.tables,
-    })
+    };
+    cache.recent.keep(root, &render);
+    Ok(render)
 }
 
 fn gave_up(root: &FolderPath) -> Issue {

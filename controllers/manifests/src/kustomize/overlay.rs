@@ -7,6 +7,11 @@ use model::files::{Content, ReadError};
 use model::{ContentId, Contents, FileEntry, FileTree, Files, RepoPath};
 use sha2::{Digest, Sha256};
 
+/// Returns the id that content has in an overlay. A repository gives it another.
+pub(super) fn content_id(bytes: &[u8]) -> ContentId {
+    ContentId::new(&Sha256::digest(bytes))
+}
+
 /// Changed files over those of a commit. Unchanged entries are shared.
 pub(crate) struct Overlay<'t> {
     files: Files,
@@ -32,7 +37,7 @@ impl<'t> Overlay<'t> {
     }
 
     fn put(&mut self, path: &RepoPath, bytes: &[u8]) {
-        let content = ContentId::new(&Sha256::digest(bytes));
+        let content = content_id(bytes);
         let executable = matches!(
             self.files.get(path),
             Some(FileEntry::Regular {

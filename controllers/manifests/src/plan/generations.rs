@@ -21,7 +21,7 @@ use super::refuse;
 use super::wanted::comparable_built;
 use crate::folder::{AcceptedFolder, Folder};
 use crate::kustomize::overlay::Overlay;
-use crate::kustomize::{BuildError, Rendered, build};
+use crate::kustomize::{BuildError, Cache, Rendered, build_with};
 use crate::yaml;
 
 /// What the cluster has of some hashed objects, by their rendered identity.
@@ -397,6 +397,7 @@ pub(super) fn renames(
     tree: FileTree<'_>,
     folder: AcceptedFolder<'_>,
     edits: &[FileEdit],
+    cache: &mut Cache,
 ) -> Result<Vec<Rename>, ReadError> {
     let mut renames = Vec::new();
     if edits.is_empty() || !folder.has_families() {
@@ -413,7 +414,7 @@ pub(super) fn renames(
         .collect();
     let overlay = Overlay::new(tree, &changed);
     for (root, before) in folder.builds() {
-        let after = match build(overlay.tree(), root) {
+        let after = match build_with(overlay.tree(), root, cache) {
             Ok(after) => after,
             Err(BuildError::Refused(_)) => continue,
             Err(BuildError::Unreadable(error)) => return Err(error),

@@ -154,11 +154,13 @@ pub fn plan(
             namespaces: &namespaces,
         };
         outcome.explanations = explain::explain(&outcome, &desired_changes, ground)?;
+        let mut cache = folder.take_cache();
         if !outcome.edits.is_empty()
             && let Ok(folder) = folder.accept()
         {
-            outcome.renames = generations::renames(tree, folder, &outcome.edits)?;
+            outcome.renames = generations::renames(tree, folder, &outcome.edits, &mut cache)?;
         }
+        folder.give_cache(cache);
     }
     generations.complete(&mut outcome);
     supplied.complete(&mut outcome, mode);
