@@ -10,7 +10,7 @@ use super::generate::{absorb, generate};
 use super::graph::{Graph, Reader, Resource};
 use super::issue::{BuildError, Feature, Issue, location};
 use super::load::Loader;
-use super::node::{Content, Node, Site, Supplier};
+use super::node::{Content, FileId, Node, Site, Supplier};
 use super::object::{Id, Object, Origin};
 use super::opaque::{Hidden, OpaqueKind, Unrendered};
 use super::parse::{Behavior, FILE_NAMES, Var};
@@ -36,6 +36,18 @@ pub(crate) struct Builder<'b, 'a> {
     /// How often a component was applied.
     applied: usize,
     pub(super) unrendered: Unrendered,
+    /// Set if only some objects are built.
+    pub(super) subset: Option<Subset<'b>>,
+    /// Whether a step removed an object, or let it depend on more of another one than its name and namespace.
+    pub(super) is_coupled: bool,
+}
+
+/// Limits a build to the objects of some files. Entries that match none of them are skipped, and so are generators.
+#[derive(Clone, Copy)]
+pub(super) struct Subset<'s> {
+    pub(super) files: &'s HashSet<FileId>,
+    /// The targets of references in the whole build.
+    pub(super) targets: &'s Arc<references::Index>,
 }
 
 /// What a kustomization has gathered, and hands to the one that lists it.
@@ -53,6 +65,8 @@ pub(crate) struct Built {
     pub(crate) objects: Vec<Object>,
     pub(crate) tables: Arc<Tables>,
     pub(crate) unrendered: Unrendered,
+    /// The targets of references; `None` unless that is all that an object needs to know of the others.
+    pub(crate) targets: Option<Arc<references::Index>>,
 }
 
 impl<'b, 'a> Builder<'b, 'a> {
@@ -77,6 +91,8 @@ impl<'b, 'a> Builder<'b, 'a> {
             empties: HashSet::new(),
             applied: 0,
             unrendered: Unrendered::default(),
+            subset: None,
+            is_coupled: false,
         }
     }
 
@@ -101,11 +117,21 @@ impl<'b, 'a> Builder<'b, 'a> {
                 names::append_hash(object);
             }
         }
-        if let Err(unclear) = references::follow(&mut all.objects, &tables, &all.hidden) {
+        let targets = match self.subset {
+            Some(subset) => Arc::clone(subset.targets),
+            None => Arc::new(references::Index::of(&all.objects, &tables)),
+        };
+        if let Err(unclear) = references::follow(&mut all.objects, &targets, &tables, &all.hidden) {
             return Err(self
                 .misshapen(&all.objects[unclear.object], &unclear.problem)
                 .into());
         }
+        if self.subset.is_none() {
+            references::note_referrers(&mut all.objects);
+        }
+        self.is_coupled |= !all.vars.is_empty()
+            || !all.hidden.is_empty()
+            || all.objects.iter().any(|object| is_local(&object.node));
         self.substitute(&mut all, &tables)?;
         let mut objects = all.objects;
         objects.retain(|object| !is_local(&object.node));
@@ -119,6 +145,7 @@ impl<'b, 'a> Builder<'b, 'a> {
             objects,
             tables,
             unrendered: self.unrendered,
+            targets: (!self.is_coupled).then_some(targets),
         })
     }
 
@@ -281,6 +308,9 @@ impl<'b, 'a> Builder<'b, 'a> {
 
     /// Adds the generated objects, or merges them into those of their names.
     fn generate(&mut self, reader: &Reader, all: &mut Accumulated<'_>) -> Result<(), BuildError> {
+        if self.subset.is_some() {
+            return Ok(());
+        }
         let generated = generate(reader, self.loader)?;
         if generated.is_empty() {
             return Ok(());
@@ -324,6 +354,9 @@ impl<'b, 'a> Builder<'b, 'a> {
 
     fn file(&mut self, path: &RepoPath) -> Result<Vec<Object>, BuildError> {
         let file = self.loader.id(path);
+        if self.subset.is_some_and(|it| !it.files.contains(&file)) {
+            return Ok(Vec::new());
+        }
         let manifests = self.loader.manifests(path, Purpose::Objects)??;
         self.empties.extend(&manifests.empties);
         let objects = manifests.list.iter().map(|manifest| {

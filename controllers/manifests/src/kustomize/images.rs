@@ -116,6 +116,7 @@ pub(crate) fn rename(
                 apply(node, place, &entries.entries[at], file)?;
             }
         }
+        object.dependencies.files.push(file);
         from = at + 1;
     }
 }

@@ -13,6 +13,7 @@ use super::lines::offset;
 use super::manifest::{Manifests, too_large, unreadable_manifests};
 use super::merge::Texts;
 use super::node::{FileId, Site};
+use super::outline::Outline;
 use super::overlay::content_id;
 use super::parse::{Kustomization, parse};
 
@@ -211,7 +212,9 @@ impl<'a> Loader<'a> {
         let Some(bytes) = self.bytes(path)? else {
             return Ok(None);
         };
-        let read = Arc::new(parse(path, &bytes));
+        let mut read = parse(path, &bytes);
+        read.outline = Outline::of(&bytes, &read.images);
+        let read = Arc::new(read);
         self.cache.keep_kustomization(file, content, read.clone());
         Ok(Some(read))
     }

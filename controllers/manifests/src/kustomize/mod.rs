@@ -11,7 +11,7 @@
 //! `replicas`, `images`, `replacements`, `references` and `vars`; `derived` (computed values) and `opaque` (inputs that
 //! are not rendered); [`supplier`] (the line that supplies a value); [`mod@change`] (editing inputs) with
 //! `written_names`; [`register`] (listing files), [`remove`] (deleting generated and inherited objects) and `layout`
-//! (which kustomization receives new documents); `reuse` (what a build takes from the one before).
+//! (which kustomization receives new documents); `reuse`, `partial` and `outline` (what a build takes from the one before).
 
 pub mod change;
 pub mod generator;
@@ -42,9 +42,11 @@ mod object;
 mod opaque;
 mod operations;
 mod options;
+mod outline;
 pub(crate) mod overlay;
 mod pairs;
 pub mod parse;
+mod partial;
 mod patches;
 mod path;
 mod reach;
@@ -98,6 +100,7 @@ use graph::spelled;
 use issue::location;
 use load::Loader;
 use node::Node;
+use partial::Basis;
 
 /// The output of a build.
 #[derive(Debug, Clone)]
@@ -148,6 +151,7 @@ pub struct RenderedObject {
     before_patches: usize,
     /// Its content with references as they are written, if that differs.
     unreferenced: Option<Node>,
+    dependencies: object::Dependencies,
 }
 
 impl Render {
@@ -177,6 +181,7 @@ impl Rendered {
             restated: object.restated,
             before_patches: object.before_patches,
             unreferenced: written_names::unreferenced(&object.node),
+            dependencies: object.dependencies,
             node: object.node,
         }))
     }
@@ -278,23 +283,38 @@ fn build_unguarded(
     root: &FolderPath,
     cache: &mut Cache,
 ) -> Result<Render, BuildError> {
-    let earlier = cache.recent.get(root);
-    if let Some(earlier) = earlier
+    let mut outdated = None;
+    if let Some(earlier) = cache.recent.get(root)
         && let Some((reads, changed)) = earlier.render.reads.compare(tree)?
-        && changed.is_empty()
     {
-        let render = Render {
-            reads,
-            ..earlier.render.clone()
-        };
-        cache.recent.keep(root, &render);
-        return Ok(render);
+        if changed.is_empty() {
+            let render = Render {
+                reads,
+                ..earlier.render.clone()
+            };
+            return Ok(cache.recent.keep(root, render, earlier.basis.clone()));
+        }
+        outdated = Some((earlier, reads, changed));
     }
     let mut loader = Loader::new(tree, cache);
     let graph = Graph::survey(&mut loader, [root.clone()])?;
     let issues = graph.issues(root);
     if !issues.is_empty() {
         return Err(BuildError::Refused(issues));
+    }
+    if let Some((earlier, reads, changed)) = outdated
+        && let Some(basis) = &earlier.basis
+        && let Some(objects) = basis.rebuild(&earlier.render, &changed, &mut loader, (&graph, root))
+    {
+        let render = Render {
+            files: loader.finish().0,
+            objects,
+            reads,
+            unrendered: Unrendered::default(),
+            tables: Arc::clone(&earlier.render.tables),
+        };
+        let basis = Basis::new(graph, Arc::clone(&basis.targets));
+        return Ok(cache.recent.keep(root, render, Some(basis)));
     }
     let built = Builder::new(&mut loader, &graph, root).build();
     let built = built.map_err(|error| match error {
@@ -313,8 +333,8 @@ fn build_unguarded(
         unrendered: built.unrendered,
         tables: built.tables,
     };
-    cache.recent.keep(root, &render);
-    Ok(render)
+    let basis = built.targets.map(|targets| Basis::new(graph, targets));
+    Ok(cache.recent.keep(root, render, basis))
 }
 
 fn gave_up(root: &FolderPath) -> Issue {

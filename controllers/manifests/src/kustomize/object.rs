@@ -140,6 +140,16 @@ pub(crate) struct Object {
     pub(crate) ties: Vec<Vec<Way>>,
     /// The labels and annotations that it had before a kustomization set them.
     pub(crate) restated: Vec<FieldPath>,
+    pub(crate) dependencies: Dependencies,
+}
+
+/// What an object met during a build, apart from the transformers that apply to every object.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Dependencies {
+    /// The files whose patches or `images:` entries were applied to it, in order.
+    pub(crate) files: Vec<FileId>,
+    /// The positions of the hashed objects that it refers to.
+    pub(crate) hashed: Vec<usize>,
 }
 
 /// Path to a value in an object.
@@ -218,6 +228,7 @@ impl Object {
             vars: Vec::new(),
             ties: Vec::new(),
             restated: Vec::new(),
+            dependencies: Dependencies::default(),
         }
     }
 

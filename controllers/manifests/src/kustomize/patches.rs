@@ -266,6 +266,7 @@ fn apply(
         kind: id.kind,
     };
     let before = tied(object);
+    object.dependencies.files.push(patch.file);
     match merge(&mut object.node, node, &kind, loader) {
         Ok(Merged::Kept) => {
             restore(object, before);
@@ -447,6 +448,7 @@ fn apply_operations<'o>(
         if !patch.is_late() {
             object.previous.push(id.clone());
         }
+        object.dependencies.files.push(patch.file);
         let title = object.title();
         operations::apply(object, &patch.manifests.operations).map_err(|failed| {
             let message = format!("the operation does not apply to {title}");

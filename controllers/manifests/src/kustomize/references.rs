@@ -55,15 +55,14 @@ pub(crate) fn name_in(reference: &mut Node) -> Option<&mut Node> {
     }
 }
 
-/// Updates every reference to the current name and namespace of its target.
+/// Updates every reference to the current name and namespace of its target, and records references to hashed objects.
 pub(crate) fn follow(
     objects: &mut [Object],
+    index: &Index,
     tables: &Tables,
     hidden: &[Hidden],
 ) -> Result<(), Unclear> {
-    let index = Index::of(objects, tables);
     let mut by_type = HashMap::new();
-    let mut followed = Vec::new();
     for (at, object) in objects.iter_mut().enumerate() {
         let id = object.id();
         let fields = by_type
@@ -84,7 +83,7 @@ pub(crate) fn follow(
                 if let Some(candidate) = index.find(node, (target, role), &referrer, trail)? {
                     write(node, candidate);
                     if candidate.is_hashed {
-                        followed.push((candidate.at, referrer.id.clone()));
+                        object.dependencies.hashed.push(candidate.at);
                     }
                 }
                 Ok(())
@@ -101,12 +100,19 @@ pub(crate) fn follow(
             .map_err(unclear)?;
         }
     }
-    for (at, referrer) in followed {
-        if objects[at].referrers.last() != Some(&referrer) {
-            objects[at].referrers.push(referrer);
+    Ok(())
+}
+
+/// Tells each hashed object which objects refer to it.
+pub(crate) fn note_referrers(objects: &mut [Object]) {
+    for from in 0..objects.len() {
+        for at in objects[from].dependencies.hashed.clone() {
+            let referrer = objects[from].id();
+            if objects[at].referrers.last() != Some(&referrer) {
+                objects[at].referrers.push(referrer);
+            }
         }
     }
-    Ok(())
 }
 
 /// Records what an unresolved reference becomes if it names an object that is not rendered.
@@ -128,6 +134,7 @@ fn add_aliases(name: &mut Node, hidden: &[Hidden]) {
 }
 
 /// An object that references may name.
+#[derive(Debug)]
 struct Candidate {
     at: usize,
     id: Id,
@@ -141,7 +148,8 @@ struct Candidate {
 }
 
 /// The possible targets of references.
-struct Index {
+#[derive(Debug)]
+pub(crate) struct Index {
     candidates: Vec<Candidate>,
     /// Positions in `candidates`, by previous name.
     by_name: HashMap<String, Vec<usize>>,
@@ -150,7 +158,7 @@ struct Index {
 }
 
 impl Index {
-    fn of(objects: &[Object], tables: &Tables) -> Self {
+    pub(crate) fn of(objects: &[Object], tables: &Tables) -> Self {
         let mut index = Self {
             candidates: Vec::new(),
             by_name: HashMap::new(),

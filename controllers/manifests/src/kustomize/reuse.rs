@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::{FolderPath, RepoPath};
 
 use super::Render;
+use super::partial::Basis;
 
 /// How many folders' renders are kept.
 const CAPACITY: usize = 8;
@@ -18,6 +19,8 @@ pub(super) struct Recent(VecDeque<(FolderPath, Arc<Earlier>)>);
 #[derive(Debug)]
 pub(super) struct Earlier {
     pub(super) render: Render,
+    /// `None` if its objects cannot be rendered separately.
+    pub(super) basis: Option<Basis>,
 }
 
 impl Recent {
@@ -26,12 +29,21 @@ impl Recent {
         found.map(|(_, earlier)| Arc::clone(earlier))
     }
 
-    pub(super) fn keep(&mut self, root: &FolderPath, render: &Render) {
-        let render = render.clone();
+    /// Keeps a render, and returns it.
+    pub(super) fn keep(
+        &mut self,
+        root: &FolderPath,
+        render: Render,
+        basis: Option<Basis>,
+    ) -> Render {
+        let earlier = Earlier {
+            render: render.clone(),
+            basis,
+        };
         self.0.retain(|(folder, _)| folder != root);
-        self.0
-            .push_front((root.clone(), Arc::new(Earlier { render })));
+        self.0.push_front((root.clone(), Arc::new(earlier)));
         self.0.truncate(CAPACITY);
+        render
     }
 
     /// Evicts the renders that read a file that is no longer needed.

@@ -111,13 +111,20 @@ impl Builder<'_, '_> {
         Ok(())
     }
 
+    /// Whether an entry that matches nothing may be for an object that is not here.
+    fn lacks_objects(&self, all: &Accumulated<'_>) -> bool {
+        !all.hidden.is_empty() || self.subset.is_some()
+    }
+
     fn patch(
         &mut self,
         all: &mut Accumulated<'_>,
         listed: &[&PatchFile],
     ) -> Result<(), BuildError> {
-        let open = (!all.hidden.is_empty()).then_some(&mut self.unrendered);
+        let open = self.lacks_objects(all).then_some(&mut self.unrendered);
+        let count = all.objects.len();
         all.objects = patches::patch(std::mem::take(&mut all.objects), listed, self.loader, open)?;
+        self.is_coupled |= all.objects.len() != count;
         Ok(self.loader.check()?)
     }
 
@@ -165,7 +172,7 @@ impl Builder<'_, '_> {
         let by_name = replicas::by_name(&all.objects, fields);
         for entry in entries {
             let Some(named) = by_name.get(&entry.name.value) else {
-                if all.hidden.is_empty() {
+                if !self.lacks_objects(all) {
                     let at = location(&reader.path, entry.name.line, Some("replicas".to_owned()));
                     let message = format!("the entry {:?} matches no workload", entry.name.value);
                     let remedy = "correct the name, or remove the entry";
@@ -207,6 +214,7 @@ impl Builder<'_, '_> {
         all: &mut Accumulated<'_>,
         replacement: &Replacement,
     ) -> Result<(), BuildError> {
+        self.is_coupled = true;
         let place = &replacement.place;
         let site = Site {
             file: self.loader.id(&place.value),

@@ -5,6 +5,7 @@ mod corpus;
 mod fuzz;
 mod kustomize;
 mod kustomize_undo;
+mod reuse;
 mod rows;
 mod vectors;
 mod wording;

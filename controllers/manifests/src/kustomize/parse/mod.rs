@@ -92,6 +92,8 @@ pub struct Kustomization {
     pub(crate) vars: Vec<Var>,
     /// `generatorOptions:`.
     pub generator_options: GeneratorOptions,
+    /// Tells whether another version differs only in image tags.
+    pub(crate) outline: super::outline::Outline,
     /// The strings in fields that are not modelled. Those that are paths may be read by the build.
     pub mentions: Vec<String>,
     /// The issues that prevent rendering. Unreadable values are omitted from the other fields.
