@@ -1,16 +1,31 @@
 //! Labels and annotations that a build adds to a document.
 //!
-//! An object that was created in the cluster lacks them until the folder is applied, which is no difference. An object
-//! that has them gets a document that does not repeat them.
+//! An object that was created in the cluster lacks them until the folder is applied, which is no difference. Its
+//! document says so in a comment. An object that has them gets a document that does not repeat them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::DesiredObject;
+use model::files::Content as FileContent;
+use model::{DesiredObject, FileEntry, FileTree};
 use serde_json::{Map, Value};
 
+use crate::encoding;
+use crate::folder::Document;
 use crate::kustomize::Rendered;
 use crate::kustomize::node::{Content, Node, Supplier};
 use crate::yaml::{FieldPath, Step};
+
+/// The `metadata:` line of a document whose object was created without the added metadata.
+const CREATED_WITHOUT: &str =
+    "metadata: # created in the cluster without what the kustomization adds";
+
+/// What a new document does about the metadata that its build adds.
+pub(super) enum Adjustment {
+    /// It leaves these fields to the build.
+    Trim(Vec<FieldPath>),
+    /// It notes that the object lacks some. It keeps the others, which records the part that the object had.
+    Mark,
+}
 
 /// Why a label or annotation cannot be added to an existing object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,7 +37,12 @@ pub(super) enum Obstacle {
 }
 
 /// Adds to `wanted` the metadata that the build adds, if the object has not been applied yet.
-pub(super) fn keep_unapplied(rendered: &Rendered, object: &DesiredObject, wanted: &mut Value) {
+pub(super) fn keep_unapplied(
+    rendered: &Rendered,
+    object: &DesiredObject,
+    was_created_without: impl FnOnce() -> bool,
+    wanted: &mut Value,
+) {
     if object.applier().is_some() || rendered.origin.generated {
         return;
     }
@@ -33,7 +53,7 @@ pub(super) fn keep_unapplied(rendered: &Rendered, object: &DesiredObject, wanted
     let live = Value::Object(object.value());
     let was_applied =
         |field: &FieldPath| get(&live, field).is_some() || is_removed(object, &live, field);
-    if added.iter().any(|(field, _)| was_applied(field)) {
+    if added.iter().any(|(field, _)| was_applied(field)) || !was_created_without() {
         return;
     }
     for (field, value) in added {
@@ -50,12 +70,35 @@ pub(super) fn first_obstacle(rendered: &Rendered, live: &Value) -> Option<(Field
     missing.find_map(|(field, _)| obstacle(rendered, &field).map(|why| (field, why)))
 }
 
-/// Returns the fields that a new document can leave to the build. It has none while the live object lacks some of the
-/// added metadata: the document then records which part the object had from the start.
-pub(super) fn repeated(rendered: &Rendered) -> Option<Vec<FieldPath>> {
-    added(rendered)
-        .is_empty()
-        .then(|| rendered.restated.clone())
+/// Returns what a new document has to do, given its render.
+pub(super) fn adjustment(rendered: &Rendered) -> Option<Adjustment> {
+    if !added(rendered).is_empty() {
+        return Some(Adjustment::Mark);
+    }
+    (!rendered.restated.is_empty()).then(|| Adjustment::Trim(rendered.restated.clone()))
+}
+
+/// Returns a new document with the comment of [`Adjustment::Mark`].
+pub(super) fn marked(text: &str) -> String {
+    text.replacen("\nmetadata:\n", &format!("\n{CREATED_WITHOUT}\n"), 1)
+}
+
+/// Whether a document has that comment. An unreadable one has not, so its object is refused.
+pub(super) fn is_marked(tree: FileTree<'_>, document: &Document) -> bool {
+    let Some(FileEntry::Regular { content, .. }) = tree.files.get(&document.path) else {
+        return false;
+    };
+    let Ok(FileContent::Bytes(bytes)) = tree.contents.read(content) else {
+        return false;
+    };
+    let text = encoding::decode(&bytes).unwrap_or_default();
+    let lines = (1..)
+        .zip(text.lines())
+        .filter(|(number, _)| *number >= document.line);
+    let mut lines = lines
+        .map(|(_, line)| line)
+        .take_while(|line| !line.starts_with("---"));
+    lines.any(|line| line.trim_end() == CREATED_WITHOUT)
 }
 
 /// Removes repeated fields from a document. A selector keeps at least one label, and so does the template it selects.

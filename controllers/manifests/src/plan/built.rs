@@ -103,7 +103,12 @@ impl Planner<'_, '_> {
         held: &Value,
         object: &DesiredObject,
     ) -> Value {
-        comparable_in(self.folder, (rendered, held), object, self.policy)
+        comparable_in(
+            (self.tree, self.folder),
+            (rendered, held),
+            object,
+            self.policy,
+        )
     }
 
     /// Returns the file that represents an object of a build: its document's, or the kustomization's.

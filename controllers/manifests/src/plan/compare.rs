@@ -149,7 +149,7 @@ fn mismatch(
     }
     let (id, object) = (object.id(), object.restricted_to(None));
     let mut wanted = comparable_built(rendered, &rendered.node.to_value(), &object, policy);
-    keep_unapplied(rendered, &object, &mut wanted);
+    keep_unapplied(rendered, &object, || true, &mut wanted);
     if is_as_wanted(rendered, &wanted) {
         return None;
     }

@@ -103,6 +103,8 @@ pub(crate) struct Addition {
     pub(crate) is_bare: bool,
     /// Its content without what a build adds to names and metadata, if a build adds anything.
     pub(crate) unrenamed: Option<Map<String, Value>>,
+    /// Whether the object lacks labels or annotations that its build adds.
+    pub(crate) lacks_added_metadata: bool,
 }
 
 impl Addition {
@@ -309,7 +311,11 @@ fn add(
 ) -> String {
     work.additions.retain(|addition| {
         let (id, path) = (addition.object.id(), path.clone());
-        let refusal = match yaml::append(&text, &yaml::canonical(&addition.value())) {
+        let mut document = yaml::canonical(&addition.value());
+        if addition.lacks_added_metadata {
+            document = super::added_metadata::marked(&document);
+        }
+        let refusal = match yaml::append(&text, &document) {
             Ok(longer) if fits(&longer) => {
                 text = longer;
                 return true;

@@ -191,6 +191,7 @@ impl Planner<'_, '_> {
                     object,
                     is_bare,
                     unrenamed,
+                    lacks_added_metadata: false,
                 };
                 if addition.object.is_sensitive() {
                     if let Some(refusal) = self.create_encrypted(&path, &addition)? {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use model::{FolderPath, Location, ReadError, Refusal, RepoPath, ResourceId};
 use sops::EncryptedBytes;
 
-use super::added_metadata::{repeated, trim};
+use super::added_metadata::{Adjustment, adjustment, trim};
 use super::built::Changes;
 use super::compare::{Expected, Problem, compare};
 use super::desired_changes::{DesiredChange, DesiredChanges};
@@ -22,7 +22,6 @@ use crate::kustomize::Render;
 use crate::kustomize::overlay::Overlay;
 use crate::kustomize::register::{governing, listing, new_root, relist};
 use crate::kustomize::supplier::{Supply, supplier};
-use crate::yaml::FieldPath;
 
 /// The actions on plain and encrypted files.
 pub(super) struct Work {
@@ -37,22 +36,25 @@ pub(super) struct Work {
 pub(super) struct Written {
     pub(super) contents: BTreeMap<RepoPath, FileContent>,
     pub(super) refused: BTreeMap<ResourceId, Refusal>,
-    repeated: Repeated,
+    adjustments: Adjustments,
 }
 
-/// The labels and annotations of new documents that their build adds anyway.
-type Repeated = BTreeMap<ResourceId, Vec<FieldPath>>;
+/// What new documents do about the labels and annotations that their build adds.
+type Adjustments = BTreeMap<ResourceId, Adjustment>;
 
 impl Work {
     fn is_empty(&self) -> bool {
         self.files.is_empty() && self.encrypted.is_empty() && self.built.is_empty()
     }
 
-    /// Removes from new documents what their build adds anyway.
-    fn trim(&mut self, repeated: &Repeated) {
+    fn adjust(&mut self, adjustments: &Adjustments) {
         for addition in self.files.values_mut().flat_map(|it| &mut it.additions) {
-            if let Some(fields) = repeated.get(addition.object.id()) {
-                addition.unrenamed = Some(trim(addition.value(), fields));
+            match adjustments.get(addition.object.id()) {
+                Some(Adjustment::Trim(fields)) => {
+                    addition.unrenamed = Some(trim(addition.value(), fields));
+                }
+                Some(Adjustment::Mark) => addition.lacks_added_metadata = true,
+                None => {}
             }
         }
     }
@@ -93,12 +95,12 @@ impl Planner<'_, '_> {
                 written
             }
         };
-        if !written.repeated.is_empty() {
-            work.trim(&written.repeated);
-            if let Ok(trimmed) = self.try_write(&work, &accepted, desired_changes)?
-                && trimmed.refused.keys().eq(written.refused.keys())
+        if !written.adjustments.is_empty() {
+            work.adjust(&written.adjustments);
+            if let Ok(adjusted) = self.try_write(&work, &accepted, desired_changes)?
+                && adjusted.refused.keys().eq(written.refused.keys())
             {
-                written = trimmed;
+                written = adjusted;
             }
         }
         for (id, refusal) in std::mem::take(&mut written.refused) {
@@ -180,7 +182,7 @@ impl Planner<'_, '_> {
             &written.contents,
             &expected,
             created.as_ref(),
-            &mut written.repeated,
+            &mut written.adjustments,
         )?;
         Ok(match verified {
             Some(refusal) => Err(Box::new(refusal)),
@@ -286,14 +288,14 @@ impl Planner<'_, '_> {
         expected
     }
 
-    /// Builds what reads the files, and says where a build does not do as expected. Collects what new documents
-    /// repeat.
+    /// Builds what reads the files, and says where a build does not do as expected. Collects how to adjust
+    /// new documents.
     fn verify(
         &mut self,
         contents: &BTreeMap<RepoPath, FileContent>,
         expected: &Expected<'_>,
         created: Option<&FolderPath>,
-        repeats: &mut Repeated,
+        adjustments: &mut Adjustments,
     ) -> Result<Option<Refusal>, ReadError> {
         let changed = self.with(contents);
         if changed == self.changed {
@@ -359,12 +361,12 @@ impl Planner<'_, '_> {
             if let Some(refusal) = self.overridden_new(&after, expected, &changed)? {
                 return Ok(Some(refusal));
             }
-            for rendered in after.objects.iter().filter(|it| !it.restated.is_empty()) {
+            for rendered in after.objects.iter().filter(|_| !expected.come.is_empty()) {
                 let id = folder.identify(rendered);
                 if let Some(id) = id.filter(|id| expected.come.contains_key(id))
-                    && let Some(fields) = repeated(rendered)
+                    && let Some(adjustment) = adjustment(rendered)
                 {
-                    repeats.insert(id, fields);
+                    adjustments.insert(id, adjustment);
                 }
             }
             moved.push(root);

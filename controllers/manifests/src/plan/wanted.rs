@@ -10,10 +10,10 @@ use model::fields::copy_fields;
 use model::sanitize::{
     SERVER_OWNED_METADATA, is_aggregated_role, is_bookkeeping_annotation, is_bookkeeping_label,
 };
-use model::{DesiredObject, FilledField, Filler, RepoPath, ServedType, WithheldField};
+use model::{DesiredObject, FileTree, FilledField, Filler, RepoPath, ServedType, WithheldField};
 use serde_json::{Map, Value};
 
-use super::added_metadata::keep_unapplied;
+use super::added_metadata::{is_marked, keep_unapplied};
 use super::defaults::Defaults;
 use super::dependent::{Whole, mirrored_labels};
 use super::outcome::Scaled;
@@ -125,16 +125,16 @@ pub(crate) fn comparable_built(
     }
 }
 
-/// Like [`comparable_built`], but an object with a document in the folder may lack what has not been applied yet.
+/// Like [`comparable_built`], but an object that was created in the cluster may lack what has not been applied yet.
 pub(crate) fn comparable_in(
-    folder: AcceptedFolder<'_>,
+    (tree, folder): (FileTree<'_>, AcceptedFolder<'_>),
     (rendered, held): (&Rendered, &Value),
     desired: &DesiredObject,
     policy: &Policy,
 ) -> Value {
     let mut value = comparable_built(rendered, held, desired, policy);
-    if folder.find(desired.id()).is_some() {
-        keep_unapplied(rendered, desired, &mut value);
+    if let Some(document) = folder.find(desired.id()) {
+        keep_unapplied(rendered, desired, || is_marked(tree, document), &mut value);
     }
     value
 }

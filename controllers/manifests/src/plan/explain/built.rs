@@ -29,7 +29,12 @@ pub(super) fn explain_made(
         return Ok(Explanation::default());
     };
     let held = rendered.node.to_value();
-    let live = comparable_in(folder, (rendered, &held), object, ground.policy);
+    let live = comparable_in(
+        (ground.tree, folder),
+        (rendered, &held),
+        object,
+        ground.policy,
+    );
     let tokens = divergences(&held, &live);
     let gaps: Vec<Gap<'_>> = match refusal.issue {
         Some(IssueKind::RenderDoesNotMatchLive) if !tokens.is_empty() => {

@@ -96,7 +96,10 @@ fn removing_added_metadata_from_an_applied_object_is_refused() {
     let live = config("a", "x");
     document(&format!("{LABEL}{NOTE}")).refused(&with_metadata(&live, "annotations: {note: x}"));
 
-    let mut bed = document(LABEL);
+    document(LABEL).refused(&live);
+
+    let mut bed = adding(LABEL);
+    bed.mirror(&live);
     let of_flux = "labels: {kustomize.toolkit.fluxcd.io/name: apps, kustomize.toolkit.fluxcd.io/namespace: flux}";
     bed.refused(&with_metadata(&live, of_flux));
 
