@@ -346,14 +346,14 @@ impl<'a, 's> Planner<'a, 's> {
             contents.insert(path.clone(), content);
         }
         contents.extend(self.write_files(work, desired_changes)?);
-        // Planning works on UTF-8 throughout; a UTF-16 file gets its encoding back here.
+        // Planning works on UTF-8 throughout; a file gets its own encoding back here.
         for (path, content) in &mut contents {
             if let FileContent::Plain(bytes) = content
-                && let Some(order) = self.texts.utf16(path)?
                 && !self.folder.is_generator_input(path)
                 && let Ok(text) = std::str::from_utf8(bytes)
+                && let Some(encoded) = self.texts.encoded(path, text)?
             {
-                *bytes = order.encode(text);
+                *bytes = encoded;
             }
         }
         let edits = contents.into_iter().map(|(path, content)| {

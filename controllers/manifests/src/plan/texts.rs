@@ -8,7 +8,7 @@ use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use super::sections::Sections;
-use crate::encoding::{self, Utf16};
+use crate::encoding;
 use crate::folder::Document;
 
 use crate::yaml::{self, FieldLines, FieldPath};
@@ -129,13 +129,17 @@ impl<'a> Texts<'a> {
         Ok(OpenFile::of(path, &bytes))
     }
 
-    /// Returns the byte order of a file that the commit stores as UTF-16.
-    pub(crate) fn utf16(&self, path: &RepoPath) -> Result<Option<Utf16>, ReadError> {
+    /// Encodes a text as the commit stores a file. Returns `None` if that is UTF-8.
+    pub(crate) fn encoded(
+        &self,
+        path: &RepoPath,
+        text: &str,
+    ) -> Result<Option<Vec<u8>>, ReadError> {
         let Some(FileEntry::Regular { content, .. }) = self.tree.files.get(path) else {
             return Ok(None);
         };
         Ok(match self.tree.contents.read(content)? {
-            Content::Bytes(bytes) => Utf16::of(&bytes),
+            Content::Bytes(bytes) => encoding::encode_like(&bytes, text),
             Content::TooLarge { .. } => None,
         })
     }

@@ -97,6 +97,40 @@ fn utf16_is_edited_and_stays_utf16() {
     }
 }
 
+fn latin1(text: &str) -> Vec<u8> {
+    text.chars().map(|it| u8::try_from(it).unwrap()).collect()
+}
+
+#[test]
+fn latin1_is_edited_and_keeps_its_other_bytes() {
+    let yaml = |level: &str| {
+        let app = map(
+            "app",
+            &format!("{level} # gr\u{f6}\u{df}er\n  city: K\u{f6}ln"),
+        );
+        format!("# Gr\u{fc}\u{df}e\n{}---\n{app}", map("other", "quiet"))
+    };
+    let json =
+        |level: &str| JSON.replace("\"info\"", &format!("\"{level}\", \"city\": \"K\u{f6}ln\""));
+    for (path, before, after) in [
+        (FILE, yaml("info"), yaml("debug")),
+        ("apps/app.json", json("info"), json("debug")),
+    ] {
+        let [mut plain, mut built] = folders(path, &latin1(&before));
+        // The cluster has what kubectl made of the letter.
+        let live = |level: &str| map("app", &format!("{level}\n  city: K\u{fffd}ln"));
+        assert!(plain.apply(&[plain.upsert(&live("info"))]).edits.is_empty());
+        plain.apply(&[plain.upsert(&live("debug"))]);
+        assert_eq!(plain.paths(), [path]);
+        assert_eq!(
+            plain.files.bytes(&path_of(path)).unwrap()[..],
+            latin1(&after)[..]
+        );
+        // Kustomize does not read it.
+        assert!(built.refused(&live("debug")).message.contains("UTF-8"));
+    }
+}
+
 #[test]
 fn an_unusual_kustomization_lists_a_new_file() {
     let root = "resources:\n- app.yaml\n---\n";

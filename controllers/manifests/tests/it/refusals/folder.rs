@@ -97,9 +97,9 @@ fn texts() -> Vec<Row> {
             .at("apps/.gittargetignore")
             .line("**/*.yaml")
             .repaired(put("apps/.gittargetignore", "# ours\nlegacy/\nold-*.yaml\n")),
-        Row::folder(IssueKind::InvalidYaml, "a file that is not UTF-8")
+        Row::folder(IssueKind::InvalidYaml, "UTF-16 without a byte order mark")
             .given(|bed| {
-                let bytes: &[u8] = &[b'a', b':', b' ', 0xff, b'\n'];
+                let bytes: &[u8] = b"a\0:\0 \0\xf6\0\n\0";
                 bed.files.put(&path_of("apps/bytes.yaml"), bytes);
             })
             .at("apps/bytes.yaml")

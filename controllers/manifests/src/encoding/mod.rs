@@ -1,9 +1,11 @@
-//! File encodings that `kubectl` accepts and the YAML parser does not: UTF-16 and JSON-only syntax.
+//! File encodings that `kubectl` accepts and the YAML parser does not: UTF-16, invalid UTF-8 and JSON-only syntax.
 
 use std::borrow::Cow;
 
 use model::RepoPath;
 use serde::de::IgnoredAny;
+
+mod invalid;
 
 const UTF8_MARK: &str = "\u{feff}";
 /// Starts each further value of a JSON stream while it is read as YAML.
@@ -38,7 +40,7 @@ impl Utf16 {
     }
 
     /// Encodes a string, with one byte order mark.
-    pub(crate) fn encode(self, text: &str) -> Vec<u8> {
+    fn encode(self, text: &str) -> Vec<u8> {
         let text = text.strip_prefix(UTF8_MARK).unwrap_or(text);
         let units = UTF8_MARK.encode_utf16().chain(text.encode_utf16());
         let bytes = units.flat_map(|unit| match self {
@@ -70,14 +72,27 @@ pub(crate) fn is_json_name(name: &str) -> bool {
     name.ends_with(".json")
 }
 
-/// Decodes a manifest file to the text that the YAML reader takes.
+/// Gives an edited UTF-8 text the encoding of the file's `original` content. Returns `None` if that is UTF-8.
+pub(crate) fn encode_like(original: &[u8], text: &str) -> Option<Vec<u8>> {
+    match Utf16::of(original) {
+        Some(order) => Some(order.encode(text)),
+        None => str::from_utf8(original)
+            .is_err()
+            .then(|| invalid::restore(original, text)),
+    }
+}
+
+/// Decodes a manifest file to the text that the YAML reader takes. Like `kubectl`, it reads invalid UTF-8 as U+FFFD.
 pub(crate) fn manifest_text<'b>(path: &RepoPath, bytes: &'b [u8]) -> Option<Cow<'b, str>> {
-    let text = decode(bytes)?;
+    // A zero byte means UTF-16 or binary content, which no replacement makes readable.
+    let text = decode(bytes).or_else(|| {
+        (!bytes.contains(&0) && Utf16::of(bytes).is_none()).then(|| String::from_utf8_lossy(bytes))
+    })?;
     let converted = is_json_name(path.file_name()).then(|| json_as_yaml(&text));
     Some(converted.flatten().map_or(text, Cow::Owned))
 }
 
-/// Reverses [`manifest_text`] for an edited text, up to the UTF-16 step. Returns `None` if the edit turned JSON into
+/// Reverses [`manifest_text`] for an edited text, up to the step of [`encode_like`]. Returns `None` if the edit turned JSON into
 /// something else.
 pub(crate) fn file_text(path: &RepoPath, before: &str, after: String) -> Option<String> {
     if !is_json_name(path.file_name()) || !is_json(&without_separators(before)) {
