@@ -15,6 +15,7 @@ use super::object::{Id, Object, Origin};
 use super::opaque::{Hidden, OpaqueKind, Unrendered};
 use super::parse::{Behavior, FILE_NAMES, Var};
 use super::read::Purpose;
+use super::remote::Dependents;
 use super::tables::{Conflict, Table, Tables};
 use super::{names, references, vars};
 
@@ -134,6 +135,9 @@ impl<'b, 'a> Builder<'b, 'a> {
             || all.objects.iter().any(|object| is_local(&object.node));
         self.substitute(&mut all, &tables)?;
         let mut objects = all.objects;
+        if self.unrendered.remote_base().is_some() {
+            self.unrendered.dependents = Dependents::of(&mut objects, tables.get(Table::Vars));
+        }
         objects.retain(|object| !is_local(&object.node));
         for object in objects.iter_mut().filter(|_| !self.empties.is_empty()) {
             fill(&mut object.node, &self.empties);
@@ -289,7 +293,7 @@ impl<'b, 'a> Builder<'b, 'a> {
     ) -> Result<(), BuildError> {
         for input in &reader.opaque {
             all.hidden.push(Hidden {
-                may_be_hashed: input.kind == OpaqueKind::Plugin,
+                may_be_hashed: matches!(input.kind, OpaqueKind::Plugin | OpaqueKind::RemoteBase),
                 ..Hidden::default()
             });
             self.unrendered.inputs.push(input.clone());

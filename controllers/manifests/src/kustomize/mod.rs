@@ -8,7 +8,7 @@
 //! `load`, `overlay`, `graph` and `survey` (loading and references); `manifest`, `scalar`, `folded` and `read` (parsing
 //! manifests); `settings` and `tables` (what configures a build); `build` and `transform` (the order of steps) and what
 //! they call: `generate` with [`generator`], `patches` with [`merge`], `namespace`, `names`, `labels`, `annotations`,
-//! `replicas`, `images`, `replacements`, `references` and `vars`; `derived` (computed values) and `opaque` (inputs that
+//! `replicas`, `images`, `replacements`, `references` and `vars`; `derived` (computed values) and `opaque` with `remote` (inputs that
 //! are not rendered); [`supplier`] (the line that supplies a value); [`mod@change`] (editing inputs) with
 //! `written_names`; [`register`] (listing files), [`remove`] (deleting generated and inherited objects) and `layout`
 //! (which kustomization receives new documents); `reuse`, `partial` and `outline` (what a build takes from the one before).
@@ -54,6 +54,7 @@ mod read;
 mod references;
 mod referrers;
 pub mod register;
+mod remote;
 pub mod remove;
 mod replacements;
 mod replicas;

@@ -1,10 +1,12 @@
-//! Inputs that are never fetched or run: charts, remote files and generator plugins.
+//! Inputs that are never fetched or run: charts, remote files and bases, and generator plugins.
 //!
 //! They add objects that we cannot see, which makes a build open. So that no edit changes one of these objects, the
 //! build records every value that may reach them, and an edit must leave those values as they are.
 
 use model::Location;
 use serde_json::Value;
+
+use super::remote::Dependents;
 
 /// An input that is not rendered.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +21,7 @@ pub struct OpaqueInput {
 pub enum OpaqueKind {
     Chart,
     RemoteFile,
+    RemoteBase,
     Plugin,
 }
 
@@ -28,6 +31,7 @@ impl OpaqueKind {
         match self {
             Self::Chart => "Helm chart",
             Self::RemoteFile => "remote file",
+            Self::RemoteBase => "remote base",
             Self::Plugin => "generator plugin",
         }
     }
@@ -50,6 +54,8 @@ pub struct Unrendered {
     exposed: Vec<(&'static str, Value)>,
     /// How many entries match no rendered object, and are assumed to be for one of theirs.
     pub(crate) assumed: usize,
+    /// The local values that a remote base may rewrite.
+    pub(crate) dependents: Dependents,
 }
 
 impl Unrendered {
@@ -57,9 +63,24 @@ impl Unrendered {
         self.exposed.push((what, value));
     }
 
+    /// Returns the first remote base.
+    pub(crate) fn remote_base(&self) -> Option<&OpaqueInput> {
+        self.inputs
+            .iter()
+            .find(|it| it.kind == OpaqueKind::RemoteBase)
+    }
+
     /// Says how another state of the build may differ in the objects that are not rendered.
     pub(crate) fn difference(&self, after: &Self) -> Option<String> {
         let input = self.inputs.first()?;
+        if let Some(base) = self.remote_base()
+            && let Some(what) = self.dependents.overwritten_in(&after.dependents)
+        {
+            return Some(format!(
+                "the edit overwrites {what}, which the remote base in {} may have rewritten",
+                base.at.path
+            ));
+        }
         let what = if after.assumed > self.assumed {
             "an entry that would match no rendered object"
         } else {

@@ -83,6 +83,40 @@ pub(crate) fn is_fetched(spelled: &str) -> bool {
         || has_user(spelled)
 }
 
+/// Says whether the path is the address of a Git repository, or of a file that is downloaded.
+pub(crate) fn is_remote_resource(spelled: &str) -> bool {
+    let lower = spelled.to_ascii_lowercase();
+    let address = lower.strip_prefix("git::").unwrap_or(&lower);
+    let starts = [
+        "https://",
+        "http://",
+        "ssh://",
+        "file://",
+        "github.com/",
+        "github.com:",
+    ];
+    starts.iter().any(|start| address.starts_with(start)) || has_user(address)
+}
+
+/// Says whether a text has a URL with a password or a token.
+pub(crate) fn has_credentials(text: &str) -> bool {
+    let mut urls = text
+        .split_whitespace()
+        .filter_map(|word| word.split_once("://"));
+    urls.any(|(scheme, rest)| {
+        let user = rest
+            .split('/')
+            .next()
+            .and_then(|host| host.rsplit_once('@'));
+        let query = rest.split_once('?').map_or("", |(_, query)| query);
+        let mut keys = query
+            .split('&')
+            .filter_map(|pair| Some(pair.split_once('=')?.0));
+        user.is_some_and(|(user, _)| user.contains(':') || !scheme.ends_with("ssh"))
+            || keys.any(|key| !["ref", "version", "timeout", "submodules"].contains(&key))
+    })
+}
+
 /// Says whether a URL names one file of manifests, as opposed to a directory of a repository.
 pub(crate) fn is_remote_file(spelled: &str) -> bool {
     let Some(rest) = spelled

@@ -12,7 +12,9 @@ use super::load::{Loader, Seen};
 use super::manifest::{Manifests, unreadable_manifests};
 use super::opaque::{OpaqueInput, OpaqueKind};
 use super::parse::{FILE_NAMES, Located, PatchEntry, PatchField};
-use super::path::{Destination, follow, is_fetched, is_remote_file, looks_fetched};
+use super::path::{
+    Destination, follow, is_fetched, is_remote_file, is_remote_resource, looks_fetched,
+};
 use super::read::{Purpose, inline_patch};
 
 /// Reads the kustomization of one folder.
@@ -92,9 +94,13 @@ impl Survey<'_, '_> {
                     at: entry.at,
                     line: entry.line,
                 }),
-                Err(Lost::Remote) if is_remote_file(&entry.value) => {
+                Err(Lost::Remote) if is_remote_resource(&entry.value) => {
                     let at = location(&reader.path, entry.line, Some(field));
-                    let kind = OpaqueKind::RemoteFile;
+                    let kind = if is_remote_file(&entry.value) {
+                        OpaqueKind::RemoteFile
+                    } else {
+                        OpaqueKind::RemoteBase
+                    };
                     reader.opaque.push(OpaqueInput { kind, at });
                 }
                 Err(lost) => {
@@ -399,7 +405,8 @@ impl Lost {
                 ..Issue::of_author(
                     Feature::RemoteBase,
                     at,
-                    format!("{spelled:?} is a remote reference, and these are never fetched"),
+                    // The address may hold credentials.
+                    "the entry is a remote reference, which is never fetched; only a Git or HTTP address under resources can stay unrendered",
                     "copy the referenced files into the repository and refer to them by path",
                 )
             },

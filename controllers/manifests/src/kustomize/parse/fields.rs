@@ -6,6 +6,7 @@ use super::reader::{Field, Reader, as_text, is_null};
 use super::{Kustomization, PatchField, entries, generator, patch, replacement};
 use crate::kustomize::issue::{Feature, Issue, location};
 use crate::kustomize::names::End;
+use crate::kustomize::path::has_credentials;
 use crate::yaml::{self, Document, Kind, Node};
 
 const API_VERSION: &str = "kustomize.config.k8s.io/v1beta1";
@@ -109,6 +110,7 @@ pub(crate) fn parse(path: &RepoPath, bytes: &[u8]) -> Kustomization {
     let mut reader = Reader::new(path, &composed.body, composed.before, &first.root);
     check_documents(&mut reader, &composed.documents);
     let mut kustomization = read(&mut reader, first);
+    kustomization.has_credentials = has_credentials(&text);
     kustomization.issues = reader.issues;
     blame_the_least_able(&mut kustomization.issues);
     kustomization

@@ -1,17 +1,21 @@
 //! Parses a kustomization file into its supported fields, with positions, and issues for everything else.
 //!
-//! The file is read as Kubernetes reads YAML, strictly: an unknown field, a wrong type or a duplicate key refuses it.
+//! The file is read as kustomize reads it: an unknown field or a wrong type refuses it, the case of a field name does
+//! not matter, and of two equal keys the last one counts.
 //! All problems of a file are reported at once.
 //!
-//! Reading order: the types here, `reader` (typed fields), `fields` (top-level fields), `entries` (images, replicas,
+//! Reading order: the types here, `reader` (typed fields) with `field_names`, `fields` (top-level fields), `output`
+//! (order and build metadata), `entries` (images, replicas,
 //! labels), `patch`, `generator`, `replacement` (with vars), `configuration` and `transformer` (files of their own),
 //! `expression` (regular expressions).
 
 mod configuration;
 mod entries;
 mod expression;
+mod field_names;
 mod fields;
 mod generator;
+mod output;
 mod patch;
 mod reader;
 mod replacement;
@@ -28,7 +32,7 @@ pub(crate) use replacement::{
     FieldOptions, Replacement, ReplacementEntry, ReplacementSource, ReplacementTarget, Var,
     replacement_file,
 };
-pub(crate) use transformer::{Transformer, transformers};
+pub(crate) use transformer::{Transformer, TransformerEntry, inline_transformers, transformers};
 
 use super::issue::Issue;
 use super::names::End;
@@ -70,7 +74,7 @@ pub struct Kustomization {
     pub common_annotations: Pairs,
     /// `replicas:`.
     pub replicas: Vec<ReplicaEntry>,
-    /// `images:`.
+    /// `images:` and what `imageTags:` adds to them.
     pub images: Vec<ImageEntry>,
     /// `configMapGenerator:`.
     pub config_maps: Vec<ConfigMapEntry>,
@@ -81,7 +85,7 @@ pub struct Kustomization {
     /// `configurations:`.
     pub(crate) configurations: Vec<Located<String>>,
     /// `transformers:`.
-    pub(crate) transformers: Vec<Located<String>>,
+    pub(crate) transformers: Vec<TransformerEntry>,
     /// `generators:`.
     pub(crate) plugins: Vec<Located<String>>,
     /// The lines of the entries of `helmCharts:`.
@@ -94,10 +98,14 @@ pub struct Kustomization {
     pub generator_options: GeneratorOptions,
     /// Tells whether another version differs only in image tags.
     pub(crate) outline: super::outline::Outline,
+    /// Whether a URL in the file has a password or a token.
+    pub(crate) has_credentials: bool,
     /// The strings in fields that are not modelled. Those that are paths may be read by the build.
     pub mentions: Vec<String>,
     /// The issues that prevent rendering. Unreadable values are omitted from the other fields.
     pub issues: Vec<Issue>,
+    /// The issues in fields that kustomize reads only in the root of a build.
+    pub(crate) root_issues: Vec<Issue>,
 }
 
 impl Kustomization {

@@ -152,15 +152,18 @@ fn the_least_able_is_asked_for_all_of_a_file() {
 }
 
 #[test]
-fn nothing_is_ever_fetched() {
-    for spelled in [
-        "https://example.com/org/repo?ref=main",
-        "git@example.com:org/repo",
-        "github.com/org/repo",
-        "org/repo.git//sub",
-        "host:org/repo",
+fn a_remote_component_and_an_address_that_kustomize_cannot_fetch_are_refused() {
+    for (list, spelled) in [
+        (
+            "components",
+            "https://me:swordfish@example.com/org/repo?ref=main",
+        ),
+        ("components", "git@example.com:org/repo"),
+        ("resources", "oci://me:swordfish@example.com/repo"),
+        ("resources", "org/repo.git//sub"),
+        ("resources", "host:org/repo"),
     ] {
-        let text = format!("resources:\n- {spelled}\n");
+        let text = format!("{list}:\n- {spelled}\n");
         let issues = refused(&[("app/kustomization.yaml", &text)], "app");
         assert_eq!(
             told(&issues),
@@ -168,6 +171,7 @@ fn nothing_is_ever_fetched() {
             "{spelled}"
         );
         assert_eq!(issues[0].actor, Actor::Nobody);
+        assert!(!format!("{issues:?}").contains("swordfish"));
     }
     // A folder of that name that is there is meant.
     let here = [

@@ -1,15 +1,18 @@
-//! Builds with charts, remote files and generator plugins, whose objects are not rendered.
+//! Builds with charts, remote files and bases, and generator plugins, whose objects are not rendered.
 
 use manifests::Decision;
 use manifests::plan::Omission;
 
-use super::{config, folder, removal, web};
+use super::{WEB, config, folder, reading, removal, shown, web};
 use crate::support::decision;
 
 #[test]
 fn local_objects_are_edited_and_removed_and_no_other_object_is_placed() {
     for input in [
         "- https://example.com/release.yaml\n",
+        "- https://example.com/org/repo//config?ref=v1\n",
+        "bases: ['git@example.com:org/repo']\n",
+        "- github.com/org/repo/config\n",
         "helmCharts:\n- {name: chart, repo: 'https://example.com'}\n",
         "generators: [plugin.yaml]\n",
     ] {
@@ -42,5 +45,75 @@ fn local_objects_are_edited_and_removed_and_no_other_object_is_placed() {
         // The entry may also set the image of an object that is not rendered.
         let refusal = bed.refused(&web(1, "nginx:2.0"));
         assert!(refusal.message.contains("may also apply"), "{refusal}");
+    }
+}
+
+const OVER_REMOTE_BASE: &str =
+    "namespace: demo\nresources:\n- https://example.com/org/repo\n- web.yaml\n- all.yaml\n";
+
+#[test]
+fn patches_and_generators_may_name_the_objects_of_a_remote_base() {
+    let mut bed = folder(&format!(
+        "{OVER_REMOTE_BASE}patches:\n- path: patch.yaml\nconfigMapGenerator:\n- {{name: theirs, behavior: merge, literals: [key=x]}}\n"
+    ))
+    .with("apps/patch.yaml", &WEB.replace("web", "theirs"));
+    assert_eq!(bed.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
+    for live in [
+        config("theirs-6ct58987ht", "z"),
+        web(2, "nginx:1.0").replace("web", "theirs"),
+    ] {
+        let outcome = bed.apply(&[bed.upsert(&live)]);
+        assert!(matches!(
+            decision(&outcome),
+            Decision::LeftOut {
+                why: Omission::UnknownOrigin { .. }
+            }
+        ));
+    }
+}
+
+#[test]
+fn a_reference_that_a_remote_base_may_rewrite_is_not_overwritten() {
+    let mut bed = folder(OVER_REMOTE_BASE).with("apps/web.yaml", &reading(WEB, "settings"));
+    let live = |name| reading(&web(2, "nginx:1.0"), name);
+    assert_eq!(
+        bed.mirror(&live("settings-6ct58987ht")),
+        ["-  replicas: 1", "+  replicas: 2"]
+    );
+    let refusal = bed.refused(&live("vendor-settings-6ct58987ht"));
+    assert!(refusal.message.contains("remote base"), "{refusal}");
+    assert_eq!(bed.mirror(&live("other")).len(), 2);
+}
+
+#[test]
+fn a_var_that_a_remote_base_may_define_is_not_overwritten() {
+    let with = |deployment: &str, args: &str| {
+        format!(
+            "{deployment}        args: [{args}]\n        env:\n        - {{name: OWN, value: x}}\n"
+        )
+    };
+    let mut bed = folder(OVER_REMOTE_BASE).with("apps/web.yaml", &with(WEB, "$(THEIRS), $(OWN)"));
+    let refusal = bed.refused(&with(&web(1, "nginx:1.0"), "db, $(OWN)"));
+    assert!(refusal.message.contains("remote base"), "{refusal}");
+    assert_eq!(
+        bed.mirror(&with(&web(1, "nginx:1.0"), "$(THEIRS), x"))
+            .len(),
+        2
+    );
+}
+
+#[test]
+fn credentials_in_the_address_of_a_remote_base_are_never_shown() {
+    for address in [
+        "https://me:swordfish@example.com/org/repo",
+        "https://swordfish@example.com/org/repo",
+        "https://example.com/release.yaml?token=swordfish",
+    ] {
+        let mut bed = folder(&format!(
+            "namespace: demo\nresources:\n- web.yaml\n- {address}\nreplicas:\n- {{name: web, count: 1}}\n"
+        ));
+        let shown = shown(&mut bed, &web(2, "nginx:1.0"));
+        assert!(shown.contains("Content with a secret differs"), "{shown}");
+        assert!(!shown.contains("swordfish"), "{shown}");
     }
 }

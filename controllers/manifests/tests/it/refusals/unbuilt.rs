@@ -37,23 +37,15 @@ fn references() -> Vec<Row> {
             "../../x",
         ),
         listed("render-failed", "an absolute path", "/etc/x.yaml", "/etc"),
-        listed(
+        part(
             "remote-base",
-            "a base of another repository",
-            "https://example.com/org/repo?ref=main",
+            "a component of another repository",
+            (
+                "components:\n- https://example.com/org/repo?ref=main",
+                "components: []",
+            ),
             "https",
-        ),
-        listed(
-            "remote-base",
-            "a base by the name of its host",
-            "github.com/org/repo//base",
-            "github",
-        ),
-        listed(
-            "remote-base",
-            "a base that is fetched over ssh",
-            "git@example.com:org/repo",
-            "git@",
+            "components[0]",
         ),
         refused("render-failed", "a base without a kustomization")
             .given(|bed| {
