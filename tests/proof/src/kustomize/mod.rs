@@ -4,6 +4,7 @@
 //! as one text; [`tally`] compares and counts, [`shrink`] makes what differs smaller, [`effort`] says how much. Where the folders come from: [`cases`] were
 //! written by hand, [`matrix`] combines, [`patched`], [`generated`] and [`folders`] are made up, of [`kinds`] and
 //! [`written`]. [`mutation`] changes inputs, [`live`] objects; [`removed`] takes objects out.
+//! [`unusual`] respells files.
 
 pub mod archive;
 pub mod cases;
@@ -20,4 +21,5 @@ pub mod patched;
 pub mod removed;
 pub mod shrink;
 pub mod tally;
+pub mod unusual;
 pub mod written;

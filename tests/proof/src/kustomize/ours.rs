@@ -1,5 +1,6 @@
 //! Our renderer over files in memory.
 
+use manifests::folder::{Folder, Joining};
 use manifests::kustomize::{BuildError, Render, build, graph};
 use model::{FilesInMemory, FolderPath, RepoPath};
 use serde_json::Value;
@@ -28,6 +29,19 @@ pub fn render(files: &Files, folder: &str) -> Result<Render, String> {
 /// Returns why it is not rendered, in words.
 pub fn render_open(files: &Files, folder: &str) -> Result<Render, String> {
     build(tree(files)?.tree(), &root(folder)?).map_err(|error| told(&error))
+}
+
+/// Validates the root of some files as a folder.
+///
+/// # Errors
+/// Returns the issues that refuse it.
+pub fn accept(files: &Files) -> Result<(), String> {
+    let folder = Folder::read(tree(files)?.tree(), FolderPath::root(), &Joining::default());
+    let folder = folder.map_err(|error| error.to_string())?;
+    folder.accept().map(drop).map_err(|issues| {
+        let issues: Vec<String> = issues.iter().map(ToString::to_string).collect();
+        issues.join(", ")
+    })
 }
 
 /// Removes the content hashes of some builds from objects.

@@ -1,5 +1,6 @@
 //! The integration tests of this crate, in one binary so that it is linked once.
 
+mod accepted_by_kustomize;
 mod built;
 mod corpus;
 mod fuzz;
