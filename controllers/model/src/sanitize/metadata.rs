@@ -47,6 +47,9 @@ const ANNOTATION_KEYS: &[&str] = &[
     "kustomize.toolkit.fluxcd.io/namespace",
     "kustomize.toolkit.fluxcd.io/checksum",
     "reconcile.fluxcd.io/requestedAt",
+    // Kustomize's `buildMetadata`.
+    "config.kubernetes.io/origin",
+    "alpha.config.kubernetes.io/transformations",
     crate::applier::HELD_BY_ANNOTATION,
     super::OMITTED_ANNOTATION,
     "argocd.argoproj.io/refresh",
