@@ -23,10 +23,9 @@ use proof::kustomize::{matrix, ours};
 use serde_json::Value;
 
 /// Patches that kustomize merges into something that nobody means.
-const PATCHES_REFUSED: [&str; 4] = [
+const PATCHES_REFUSED: [&str; 3] = [
     "kustomize does not support the directive",
     "lacks the merge key `",
-    "a patch follows one that deletes an object",
     "clears the annotations",
 ];
 /// Inputs of generators that kustomize reads into what no API server takes, or that it may lose.
@@ -91,7 +90,7 @@ fn it_is_known_what_builds_only_without_restrictions() -> Result<()> {
 fn every_combination_builds_to_the_same() -> Result<()> {
     for (what, folders, refused) in [
         ("namespaces", matrix::namespaces(), [].as_slice()),
-        ("images", matrix::images(), &["has no name"]),
+        ("images", matrix::images(), &[]),
         ("labels", matrix::labels(), &[]),
         ("scalars", matrix::scalars(), &["drops a key \"<<\""]),
         ("remote references", matrix::remote(), &[]),
@@ -116,7 +115,8 @@ fn made_up_repositories_build_to_the_same() -> Result<()> {
         // What we build, the older kustomize builds to the same.
         let is_same = match (&ours, &older) {
             (Ok(ours), Ok(older)) => are_equal(ours, older),
-            (Ok(_), Err(_)) => false,
+            // It crashes on a patch that follows a delete in one file.
+            (Ok(_), Err(error)) => error.contains("the library gave up"),
             (Err(_), _) => true,
         };
         assert!(is_same, "{}\nolder: {older:?}", archive::text(files));
