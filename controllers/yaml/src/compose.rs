@@ -112,9 +112,13 @@ impl<E: Events> Builder<'_, E> {
         }
     }
 
-    /// Records a problem. Only the first of a document is reported.
+    /// Records a problem. A document reports its first, but prefers one that makes it unreadable.
     fn problem(&mut self, kind: ProblemKind, offset: usize) {
-        self.problem.get_or_insert((kind, offset));
+        let is_worse =
+            |(first, _): &(ProblemKind, usize)| first.is_readable() && !kind.is_readable();
+        if self.problem.as_ref().is_none_or(is_worse) {
+            self.problem = Some((kind, offset));
+        }
     }
 
     fn document(&mut self, marker: Option<Range<usize>>) -> Result<Document, SyntaxError> {

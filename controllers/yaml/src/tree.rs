@@ -85,6 +85,16 @@ pub enum ProblemKind {
     MergeCollision,
 }
 
+impl ProblemKind {
+    /// Whether the document has a well-defined value nevertheless, and only editing it is unsafe.
+    pub fn is_readable(&self) -> bool {
+        matches!(
+            self,
+            Self::DuplicateKey { .. } | Self::ExplicitKey | Self::MergeCollision
+        )
+    }
+}
+
 /// A value in the text. `start..end` are its own bytes, without properties and without the line break.
 #[derive(Debug)]
 pub struct Node {

@@ -339,7 +339,7 @@ impl<'b, 'a> Builder<'b, 'a> {
                     all.objects.push(object);
                 }
                 (_, Behavior::Create) => return Err(clash(reader, (list, object.line), &object)),
-                ([at], _) => absorb(&mut all.objects[*at], object, behavior),
+                ([at], _) => absorb(&mut all.objects[*at], object, behavior, self.loader),
                 ([], _) if !all.hidden.is_empty() => self.unrendered.assumed += 1,
                 _ => {
                     let at = location(&reader.path, object.line, Some(list.to_owned()));

@@ -14,6 +14,7 @@ use super::issue::{BuildError, Feature, Issue, location};
 use super::lines::offset;
 use super::load::Loader;
 use super::manifest::too_large;
+use super::merge::Texts;
 use super::node::{Content, FileId, Node, Site, Supplier};
 use super::object::{Object, Origin};
 use super::parse::{self, Behavior, Located, Pairs};
@@ -58,8 +59,19 @@ pub(crate) fn generate(
 }
 
 /// Merges a generated object into an existing one, or replaces that. Its identity and history stay.
-pub(crate) fn absorb(old: &mut Object, new: Object, behavior: Behavior) {
+pub(crate) fn absorb(old: &mut Object, new: Object, behavior: Behavior, texts: &dyn Texts) {
     let mut node = new.node;
+    let labels = old
+        .node
+        .get_mut("metadata")
+        .and_then(|it| it.get_mut("labels"));
+    for label in labels
+        .and_then(Node::fields_mut)
+        .into_iter()
+        .flat_map(|it| it.values_mut())
+    {
+        spell_null(label, texts);
+    }
     if let (Some(metadata), Some(before)) = (node.get_mut("metadata"), old.node.get("metadata")) {
         inherit(metadata, before, "labels");
         inherit(metadata, before, "annotations");
@@ -82,6 +94,18 @@ pub(crate) fn absorb(old: &mut Object, new: Object, behavior: Behavior) {
     old.needs_hash &= new.needs_hash;
     old.is_merged = true;
     old.ties.clear();
+}
+
+/// Turns a null into the text that it is written as, which is how kustomize inherits a label.
+fn spell_null(node: &mut Node, texts: &dyn Texts) {
+    if let (true, Supplier::Document(site) | Supplier::Patch(site)) =
+        (node.is_null(), &node.supplier)
+    {
+        let written = texts.text_from(*site);
+        let mut spellings = ["null", "Null", "NULL", "~"].into_iter();
+        let text = spellings.find(|it| written.starts_with(it.as_bytes()));
+        node.content = Content::Scalar(text.unwrap_or_default().into());
+    }
 }
 
 /// Adds the keys of a mapping that the new object lacks, as strings. An empty mapping is dropped.

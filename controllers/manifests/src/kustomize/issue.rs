@@ -18,13 +18,11 @@ pub enum Feature {
     PatchesOutsideTree,
     /// Any other reason for which kustomize would not build it.
     RenderFailed,
-    /// An inline patch whose text is escaped or folded.
+    /// An inline patch whose escapes make it longer than it is written.
     PatchesInline,
     /// A JSON 6902 patch that changes the type of an object.
     PatchesJson6902,
-    /// A generator with an unknown behavior.
-    ConfigMapGenerator,
-    /// A remote directory.
+    /// A remote reference that is no resource, or that kustomize cannot fetch.
     RemoteBase,
     /// Another field, by its own key.
     Field(&'static str),
@@ -41,7 +39,6 @@ impl Feature {
             Self::RenderFailed => "render-failed",
             Self::PatchesInline => "patches-inline",
             Self::PatchesJson6902 => "patches-json6902",
-            Self::ConfigMapGenerator => "configMapGenerator",
             Self::RemoteBase => "remote-base",
             Self::Field(key) => key,
         }
@@ -83,6 +80,19 @@ impl Issue {
             actor: Actor::Author,
             message: message.into(),
             remedy: remedy.into(),
+        }
+    }
+
+    /// Creates an issue for something that kustomize builds and the operator does not.
+    pub(crate) fn unsupported(
+        feature: Feature,
+        at: Location,
+        message: impl Into<String>,
+        remedy: impl Into<String>,
+    ) -> Self {
+        Self {
+            actor: Actor::Nobody,
+            ..Self::of_author(feature, at, message, remedy)
         }
     }
 

@@ -15,7 +15,7 @@ use super::merge::Texts;
 use super::node::{FileId, Site};
 use super::outline::Outline;
 use super::overlay::content_id;
-use super::parse::{Kustomization, parse};
+use super::parse::{Inline, Kustomization, parse};
 
 use super::read::{Purpose, manifests};
 use crate::encoding::{Utf16, as_utf8};
@@ -102,6 +102,8 @@ pub(crate) struct Loader<'a> {
     tree: FileTree<'a>,
     cache: &'a mut Cache,
     texts: HashMap<FileId, OnceCell<Arc<[u8]>>>,
+    /// The inline patches whose text is not that of their file, by where they start.
+    decoded: BTreeMap<Site, String>,
     reads: Reads,
     /// A read error deferred from a call that cannot fail.
     failure: Cell<Option<ReadError>>,
@@ -113,6 +115,7 @@ impl<'a> Loader<'a> {
             tree,
             cache,
             texts: HashMap::new(),
+            decoded: BTreeMap::new(),
             reads: Reads::default(),
             failure: Cell::new(None),
         }
@@ -219,6 +222,19 @@ impl<'a> Loader<'a> {
         Ok(Some(read))
     }
 
+    /// Makes the sites of an inline patch lead to its text.
+    pub(crate) fn register_inline(&mut self, file: FileId, inline: &Inline) {
+        if inline.is_decoded {
+            self.decoded.insert(
+                Site {
+                    file,
+                    at: inline.at,
+                },
+                inline.text.clone(),
+            );
+        }
+    }
+
     /// Returns the line of a place in a file.
     pub(crate) fn line_of(&self, site: Site) -> u32 {
         let text = self.text(site.file);
@@ -271,6 +287,12 @@ impl<'a> Loader<'a> {
 
 impl Texts for Loader<'_> {
     fn text_from(&self, site: Site) -> &[u8] {
+        if let Some((start, text)) = self.decoded.range(..=site).next_back()
+            && start.file == site.file
+            && let Some(rest @ [_, ..]) = text.as_bytes().get((site.at - start.at) as usize..)
+        {
+            return rest;
+        }
         let from = usize::try_from(site.at).unwrap_or(usize::MAX);
         self.text(site.file).get(from..).unwrap_or_default()
     }

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::issue::{Feature, Issue, location};
 use super::node::{Content, Node, Site};
+use super::read::Purpose;
 
 /// An object of a file.
 #[derive(Debug, Clone, PartialEq)]
@@ -32,7 +33,7 @@ pub(crate) struct Manifests {
     pub(crate) operations: Vec<super::operations::Operation>,
 }
 
-/// Input that kustomize would reject or misread.
+/// Input that is not rendered. Kustomize rejects most of it, and drops or misreads the rest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Unreadable {
     pub(crate) line: u32,
@@ -46,10 +47,7 @@ pub(crate) fn unreadable_manifests(path: &RepoPath, problem: Unreadable) -> Issu
     Issue::of_author(
         Feature::RenderFailed,
         location(path, problem.line, field),
-        format!(
-            "kustomize would reject or misread the file: {}",
-            problem.message
-        ),
+        format!("the file cannot be rendered: {}", problem.message),
         "repair the file",
     )
 }
@@ -72,6 +70,7 @@ pub(crate) fn whole(message: &str) -> Unreadable {
 /// Expands `List` objects into their items, which go last, and drops empty documents.
 pub(crate) fn take_apart(
     mut found: VecDeque<(u32, Option<u32>, u32, Node)>,
+    purpose: Purpose,
 ) -> Result<Vec<Manifest>, Unreadable> {
     let mut manifests = Vec::with_capacity(found.len());
     while let Some((document, item, line, mut node)) = found.pop_front() {
@@ -96,7 +95,10 @@ pub(crate) fn take_apart(
             }
             continue;
         }
-        check_identity(&node, line)?;
+        match purpose {
+            Purpose::Objects => check_identity(&node, line)?,
+            Purpose::Patches => check_patch(&node, line)?,
+        }
         manifests.push(Manifest {
             document,
             item,
@@ -126,6 +128,35 @@ fn lacking(line: u32, field: &'static str, message: &str) -> Unreadable {
         field: Some(field),
         message: message.to_owned(),
     }
+}
+
+/// Checks that a patch has a kind and a name. With a target, kustomize needs both and uses neither.
+fn check_patch(node: &Node, line: u32) -> Result<(), Unreadable> {
+    let metadata = |key| node.get("metadata").and_then(|metadata| metadata.get(key));
+    for (field, value) in [
+        ("kind", node.get("kind")),
+        ("metadata.name", metadata("name")),
+    ] {
+        if value
+            .and_then(Node::text)
+            .is_none_or(|text| text.is_empty())
+        {
+            return Err(lacking(line, field, &format!("the patch has no {field}")));
+        }
+    }
+    for (field, value) in [
+        ("apiVersion", node.get("apiVersion")),
+        ("metadata.namespace", metadata("namespace")),
+    ] {
+        if value.is_some_and(|it| !matches!(it.content, Content::Scalar(_))) {
+            return Err(lacking(
+                line,
+                field,
+                &format!("the patch's {field} is not a string"),
+            ));
+        }
+    }
+    check_annotations(metadata("annotations"), line)
 }
 
 /// Checks that an object has an identity that kustomize and its consumers read alike.

@@ -299,7 +299,13 @@ fn build_unguarded(
     }
     let mut loader = Loader::new(tree, cache);
     let graph = Graph::survey(&mut loader, [root.clone()])?;
-    let issues = graph.issues(root);
+    let mut issues = graph.issues(root);
+    issues.extend(
+        graph
+            .get(root)
+            .into_iter()
+            .flat_map(|it| it.kustomization.root_issues.clone()),
+    );
     if !issues.is_empty() {
         return Err(BuildError::Refused(issues));
     }

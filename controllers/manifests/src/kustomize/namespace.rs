@@ -89,15 +89,45 @@ pub(crate) fn builtin() -> Vec<FieldSpec> {
     ]
 }
 
+/// The settings of a `NamespaceTransformer`. The defaults are those of `namespace:`.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct NamespaceOptions {
+    /// Whether a namespace that is set stays.
+    pub(crate) unset_only: bool,
+    pub(crate) subjects: Subjects,
+}
+
+/// The subjects of role bindings that get the namespace.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) enum Subjects {
+    /// Those that are called `default`, whatever their kind.
+    #[default]
+    NamedDefault,
+    ServiceAccounts,
+    None,
+}
+
+impl NamespaceOptions {
+    fn keeps(self, namespace: &Node) -> bool {
+        self.unset_only && namespace.text().is_some_and(|text| !text.is_empty())
+    }
+}
+
 /// Sets the namespace of an object and records its previous id.
 pub(crate) fn relocate(
     object: &mut Object,
     fields: &[FieldSpec],
     namespace: &str,
     supplier: &Supplier,
+    options: NamespaceOptions,
 ) -> Result<(), WrongShape> {
     object.previous.push(object.id());
     let mut visit = |node: &mut Node, trail: Trail<'_>| match &node.content {
+        // Kustomize would leave the null.
+        Content::Scalar(Value::Null) if options.unset_only => {
+            Err(WrongShape::at(trail, "a string"))
+        }
+        Content::Scalar(_) if options.keeps(node) => Ok(()),
         Content::Scalar(_) => {
             *node = Node::scalar(namespace, supplier.clone());
             Ok(())
@@ -106,11 +136,15 @@ pub(crate) fn relocate(
     };
     let make = Make::Scalar(supplier);
     if !object.is_cluster_scoped() {
+        // The walk that creates fields would hide a null.
+        if options.unset_only {
+            walk(&mut object.node, OWN, &Make::Nothing, &mut visit)?;
+        }
         walk(&mut object.node, OWN, &make, &mut visit)?;
     }
     let is_binding = matches!(object.kind(), "RoleBinding" | "ClusterRoleBinding");
     if is_binding {
-        subjects(&mut object.node, namespace, supplier)?;
+        subjects(&mut object.node, namespace, supplier, options)?;
     }
     for field in fields {
         let is_skipped = match field.path.as_str() {
@@ -120,14 +154,27 @@ pub(crate) fn relocate(
             _ => false,
         };
         if !is_skipped && field.is_for(object.type_of()) {
+            if options.unset_only {
+                field.walk(&mut object.node, &Make::Nothing, &mut visit)?;
+            }
             field.walk(&mut object.node, &make, &mut visit)?;
         }
     }
     Ok(())
 }
 
-/// Writes the namespace of every subject that is called `default`, whatever its kind.
-fn subjects(node: &mut Node, namespace: &str, supplier: &Supplier) -> Result<(), WrongShape> {
+/// Writes the namespace of the selected subjects.
+fn subjects(
+    node: &mut Node,
+    namespace: &str,
+    supplier: &Supplier,
+    options: NamespaceOptions,
+) -> Result<(), WrongShape> {
+    let (key, selected) = match options.subjects {
+        Subjects::NamedDefault => ("name", "default"),
+        Subjects::ServiceAccounts => ("kind", "ServiceAccount"),
+        Subjects::None => return Ok(()),
+    };
     let Some(subjects) = node
         .get_mut("subjects")
         .filter(|subjects| !subjects.is_null())
@@ -146,10 +193,14 @@ fn subjects(node: &mut Node, namespace: &str, supplier: &Supplier) -> Result<(),
             let item = Step::Item(index);
             return Err(WrongShape::of(&[way, vec![item]].concat(), "a mapping"));
         };
-        if fields.get("name").and_then(Node::as_str) != Some("default") {
+        if fields.get(key).and_then(Node::as_str) != Some(selected)
+            || fields.get("namespace").is_some_and(|it| options.keeps(it))
+        {
             continue;
         }
-        let is_text = |node: &Node| matches!(node.content, Content::Scalar(_));
+        let is_text = |node: &Node| {
+            matches!(node.content, Content::Scalar(_)) && !(options.unset_only && node.is_null())
+        };
         if !fields.get("namespace").is_none_or(is_text) {
             let item = Step::Item(index);
             return Err(WrongShape::of(

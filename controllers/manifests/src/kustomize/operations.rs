@@ -109,9 +109,10 @@ impl Operation {
                 .ok_or("an operation has no value")
         };
         let from = || pointer("from").ok_or("an operation has no from that names a field");
+        let or_null = || value().unwrap_or_else(|_| Node::scalar((), node.supplier.clone()));
         let action = match node.get("op").and_then(Node::as_str) {
-            Some("add") => Action::Add(value()?),
-            Some("replace") => Action::Replace(value()?),
+            Some("add") => Action::Add(or_null()),
+            Some("replace") => Action::Replace(or_null()),
             Some("remove") => Action::Remove,
             Some("test") => Action::Test(value()?),
             Some("move") => Action::Move(from()?),

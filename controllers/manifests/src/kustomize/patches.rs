@@ -57,6 +57,9 @@ pub(crate) fn patch(
                 by_identity(&mut objects, known, patch, loader, open.as_deref_mut())?;
             }
         }
+        if patch.entry.options.allow_name_change {
+            known = None;
+        }
     }
     Ok(objects.into_iter().flatten().collect())
 }
@@ -88,17 +91,8 @@ fn by_identity(
     loader: &Loader<'_>,
     mut open: Option<&mut Unrendered>,
 ) -> Result<(), Box<Issue>> {
-    let mut has_deleted = false;
     let is_legacy = patch.entry.field == PatchField::StrategicMerge;
     for manifest in &patch.manifests.list {
-        if has_deleted {
-            return Err(refused(
-                &patch.path,
-                manifest.line,
-                "a patch follows one that deletes an object, which crashes some releases of kustomize",
-                "give each patch a file of its own",
-            ));
-        }
         let id = Id::of(&manifest.node);
         let named = known.0.get(&id).map_or(&[][..], Vec::as_slice);
         let mut present = named.iter().filter(|index| objects[**index].is_some());
@@ -123,7 +117,6 @@ fn by_identity(
         let texts = is_legacy.then(|| as_texts(&manifest.node, loader));
         let node = texts.as_ref().unwrap_or(&manifest.node);
         apply(&mut objects[*index], patch, manifest, node, loader)?;
-        has_deleted = !is_legacy && objects[*index].is_none();
     }
     Ok(())
 }
@@ -265,12 +258,16 @@ fn apply(
         version: id.version,
         kind: id.kind,
     };
+    let options = patch.entry.options;
+    if options.allow_name_change || options.allow_kind_change {
+        object.previous.push(object.id());
+    }
     let before = tied(object);
     object.dependencies.files.push(patch.file);
     match merge(&mut object.node, node, &kind, loader) {
         Ok(Merged::Kept) => {
             restore(object, before);
-            Ok(())
+            change_identity(object, patch, manifest)
         }
         Ok(Merged::Deleted) => {
             *slot = None;
@@ -278,6 +275,43 @@ fn apply(
         }
         Err(error) => Err(not_merged(patch, manifest, &error, loader).into()),
     }
+}
+
+/// Gives an object the name of its patch, if the entry allows that.
+fn change_identity(
+    object: &mut Object,
+    patch: &PatchFile,
+    manifest: &Manifest,
+) -> Result<(), Box<Issue>> {
+    let (options, node) = (patch.entry.options, &manifest.node);
+    let unsupported = |what: &str| {
+        Box::new(Issue::unsupported(
+            Feature::Field("patches.options"),
+            location(&patch.path, manifest.line, None),
+            format!("a patch that {what} is not supported"),
+            "change that in the object's own document",
+        ))
+    };
+    if options.allow_kind_change && node.get("kind").and_then(Node::as_str) != Some(object.kind()) {
+        return Err(unsupported("changes the type of an object"));
+    }
+    if (options.allow_name_change || options.allow_kind_change) && clears_annotations(node) {
+        return Err(unsupported("has options and clears the annotations"));
+    }
+    if options.allow_name_change
+        && let Some(name) = node.get("metadata").and_then(|it| it.get("name"))
+        && let Some(own) = object
+            .node
+            .get_mut("metadata")
+            .and_then(|it| it.get_mut("name"))
+        && !own.says_as(name)
+    {
+        if name.as_str().is_none_or(|name| name.contains(',')) {
+            return Err(unsupported("gives an object an invalid name"));
+        }
+        own.clone_from(name);
+    }
+    Ok(())
 }
 
 /// A field that is aliased to others.

@@ -90,7 +90,8 @@ fn read(text: &str, source: Source, purpose: Purpose) -> Result<Manifests, Unrea
         && let Kind::Sequence { items, .. } = &first.root.kind
         && !items.is_empty()
     {
-        return reader.operations(first, items, &composed.documents[1..]);
+        // Kustomize ignores further documents.
+        return reader.operations(first, items);
     }
     if source.is_utf16 && composed.documents.iter().skip(1).any(|it| !it.is_empty()) {
         return Err(whole(
@@ -106,7 +107,7 @@ fn read(text: &str, source: Source, purpose: Purpose) -> Result<Manifests, Unrea
         found.push_back((offset(index), None, line, node));
     }
     Ok(Manifests {
-        list: take_apart(found)?,
+        list: take_apart(found, purpose)?,
         empties: reader.empties,
         operations: Vec::new(),
     })
@@ -179,13 +180,13 @@ impl Reader<'_> {
         &self,
         document: &Document,
         items: &[yaml::Node],
-        others: &[Document],
     ) -> Result<Manifests, Unreadable> {
         let at = document.root.start;
-        if let Some(other) = others.iter().find(|other| !other.is_empty()) {
-            return Err(self.error(other.root.start, "a second document, which kustomize drops"));
-        }
-        if let Some(problem) = &document.problem {
+        if let Some(problem) = document
+            .problem
+            .as_ref()
+            .filter(|it| !it.kind.is_readable())
+        {
             return Err(self.error(at, problem.kind.to_string()));
         }
         if self.text.trim_start().starts_with('[') && !encoding::is_json(self.text) {

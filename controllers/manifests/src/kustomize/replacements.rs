@@ -171,7 +171,10 @@ fn write(
         }
         pairs::follow(object, &way);
     }
-    let identity = ["name", "namespace"].map(|key| object.metadata(key));
+    let identity = [
+        object.metadata("name"),
+        object.metadata("namespace").filter(|it| !it.is_null()),
+    ];
     if identity
         .into_iter()
         .flatten()

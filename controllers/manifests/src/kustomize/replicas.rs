@@ -56,7 +56,9 @@ pub(crate) fn scale(
     let mut visit = |node: &mut Node, trail: Trail<'_>| {
         let value = match &node.content {
             // A quoted value stays quoted.
-            Content::Scalar(Value::String(text)) if !text.is_empty() => {
+            Content::Scalar(Value::String(text))
+                if !text.is_empty() || node.supplier != supplier =>
+            {
                 Value::String(count.to_string())
             }
             Content::Scalar(_) => Value::from(count),
@@ -69,6 +71,8 @@ pub(crate) fn scale(
     };
     for field in fields {
         if field.is_for(object.type_of()) {
+            // A null is set first, since the walk that creates fields would make it a string.
+            field.walk(&mut object.node, &Make::Nothing, &mut visit)?;
             field.walk(&mut object.node, &Make::Scalar(&supplier), &mut visit)?;
         }
     }

@@ -9,7 +9,7 @@ use super::graph::Reader;
 use super::issue::{Feature, Issue, location};
 use super::manifest::too_large;
 use super::opaque::{OpaqueInput, OpaqueKind};
-use super::parse::{self, Located, Replacement, ReplacementEntry, Transformer};
+use super::parse::{self, Located, Replacement, ReplacementEntry, Transformer, TransformerEntry};
 use super::survey::Survey;
 
 /// Parses a file.
@@ -27,9 +27,7 @@ impl Survey<'_, '_> {
             reader.replacements.extend(replacements);
         }
         for entry in &kustomization.transformers {
-            let Some((path, steps)) =
-                self.setting(reader, ("transformers", entry), parse::transformers)?
-            else {
+            let Some((path, steps)) = self.transformers(reader, entry)? else {
                 continue;
             };
             let file = self.loader.id(&path);
@@ -90,6 +88,26 @@ impl Survey<'_, '_> {
         Ok(())
     }
 
+    /// Returns the steps of an entry of `transformers:`, and the file that has them.
+    fn transformers(
+        &mut self,
+        reader: &mut Reader,
+        entry: &TransformerEntry,
+    ) -> Result<Option<(RepoPath, Vec<Transformer>)>, ReadError> {
+        match entry {
+            TransformerEntry::Path(path) => {
+                self.setting(reader, ("transformers", path), parse::transformers)
+            }
+            TransformerEntry::Inline(inline) => {
+                let steps = parse::inline_transformers(&reader.path, inline);
+                let steps = steps.map_err(|issues| reader.issues.extend(issues)).ok();
+                let file = self.loader.id(&reader.path);
+                self.loader.register_inline(file, inline);
+                Ok(steps.map(|steps| (reader.path.clone(), steps)))
+            }
+        }
+    }
+
     fn replacements(
         &mut self,
         reader: &mut Reader,
@@ -117,7 +135,7 @@ impl Survey<'_, '_> {
                 Feature::Field(list),
                 location(&reader.path, entry.line, Some(list.to_owned())),
                 format!("an entry of {list} is not the path of a file in the repository"),
-                "name a file; directories and inline configurations are not supported",
+                "name a file; directories and remote files are not supported",
             ));
             return Ok(None);
         };

@@ -177,7 +177,9 @@ impl Survey<'_, '_> {
         let at = |field| location(host, entry.path.line, Some(field));
         let (path, read) = match &entry.inline {
             Some(inline) => {
-                let read = inline_patch(inline, self.loader.id(host)).map(Arc::new);
+                let file = self.loader.id(host);
+                self.loader.register_inline(file, inline);
+                let read = inline_patch(inline, file).map(Arc::new);
                 let read = read.map_err(|problem| Box::new(unreadable_manifests(host, problem)));
                 (host.clone(), read)
             }

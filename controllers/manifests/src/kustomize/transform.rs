@@ -9,6 +9,7 @@ use super::field_spec::FieldSpec;
 use super::graph::{PatchFile, Reader};
 use super::issue::{BuildError, Feature, Issue, location};
 use super::names::{self, End};
+use super::namespace::NamespaceOptions;
 use super::node::{FileId, Site, Supplier};
 use super::parse::{Located, Pairs, PatchField, Replacement, ReplacementEntry, Transformer};
 use super::tables::{Table, Tables};
@@ -37,18 +38,8 @@ impl Builder<'_, '_> {
             &listed(&[PatchField::StrategicMerge, PatchField::Patches]),
         )?;
         if let Some(target) = &kustomization.namespace {
-            let supplier = Supplier::Namespace(Site {
-                file,
-                at: target.at,
-            });
-            self.each(&mut all.objects, |object| {
-                namespace::relocate(
-                    object,
-                    tables.get(Table::Namespace),
-                    &target.value,
-                    &supplier,
-                )
-            })?;
+            let fields = tables.get(Table::Namespace);
+            self.relocate(all, fields, (target, file), NamespaceOptions::default())?;
             check_ids(reader, ("namespace", target.line), all)?;
         }
         for (end, text) in &kustomization.affixes {
@@ -93,6 +84,9 @@ impl Builder<'_, '_> {
                 Transformer::Affix(end, text, fields) => {
                     self.affix(all, fields, *end, (text, *file))?;
                 }
+                Transformer::Namespace(target, options, fields) => {
+                    self.relocate(all, fields, (target, *file), *options)?;
+                }
                 Transformer::Patch(_) => self.patch(all, patches.next().as_slice())?,
                 Transformer::Replacement(ReplacementEntry::Inline(replacement)) => {
                     self.replace(all, replacement)?;
@@ -101,11 +95,10 @@ impl Builder<'_, '_> {
                 Transformer::Replacement(ReplacementEntry::Path(_)) => {}
             }
         }
-        let has_operations = reader
-            .patches
-            .iter()
-            .any(|patch| !patch.manifests.operations.is_empty());
-        if has_operations || !reader.replacements.is_empty() || !reader.transformers.is_empty() {
+        let may_rename = reader.patches.iter().any(|patch| {
+            !patch.manifests.operations.is_empty() || patch.entry.options.allow_name_change
+        });
+        if may_rename || !reader.replacements.is_empty() || !reader.transformers.is_empty() {
             check_ids(reader, ("resources", 1), all)?;
         }
         Ok(())
@@ -126,6 +119,22 @@ impl Builder<'_, '_> {
         all.objects = patches::patch(std::mem::take(&mut all.objects), listed, self.loader, open)?;
         self.is_coupled |= all.objects.len() != count;
         Ok(self.loader.check()?)
+    }
+
+    fn relocate(
+        &self,
+        all: &mut Accumulated<'_>,
+        fields: &[FieldSpec],
+        (target, file): (&Located<String>, FileId),
+        options: NamespaceOptions,
+    ) -> Result<(), BuildError> {
+        let supplier = Supplier::Namespace(Site {
+            file,
+            at: target.at,
+        });
+        self.each(&mut all.objects, |object| {
+            namespace::relocate(object, fields, &target.value, &supplier, options)
+        })
     }
 
     fn pairs(

@@ -1,6 +1,6 @@
 //! Files that kubectl or kustomize accepts give the same result as clean ones, and no object is written twice.
 
-use manifests::plan::Change;
+use manifests::plan::{Change, FileContent};
 use manifests::{Intent, Mode};
 use model::IssueKind;
 use serde_json::Value;
@@ -119,15 +119,21 @@ fn latin1_is_edited_and_keeps_its_other_bytes() {
         let [mut plain, mut built] = folders(path, &latin1(&before));
         // The cluster has what kubectl made of the letter.
         let live = |level: &str| map("app", &format!("{level}\n  city: K\u{fffd}ln"));
-        assert!(plain.apply(&[plain.upsert(&live("info"))]).edits.is_empty());
-        plain.apply(&[plain.upsert(&live("debug"))]);
-        assert_eq!(plain.paths(), [path]);
-        assert_eq!(
-            plain.files.bytes(&path_of(path)).unwrap()[..],
-            latin1(&after)[..]
+        assert!(
+            plain
+                .plan(&[plain.upsert(&live("info"))], Mode::Explain)
+                .edits
+                .is_empty()
         );
+        let outcome = plain.plan(&[plain.upsert(&live("debug"))], Mode::Explain);
+        let [edit] = &outcome.edits[..] else {
+            panic!("{outcome:?}")
+        };
+        assert_eq!(edit.path.as_str(), path);
+        assert!(matches!(&edit.content, FileContent::Plain(bytes) if *bytes == latin1(&after)));
         // Kustomize does not read it.
-        assert!(built.refused(&live("debug")).message.contains("UTF-8"));
+        let outcome = built.plan(&[], Mode::Inspect);
+        assert!(outcome.folder.issues()[0].message.contains("UTF-8"));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use model::RepoPath;
 
-use super::fields::documents;
+use super::fields::{Documents, documents};
 use super::reader::{Field, Reader};
 use crate::kustomize::field_spec::{FieldSpec, Gvk};
 use crate::kustomize::issue::{Feature, Issue};
@@ -12,7 +12,9 @@ const FEATURE: Feature = Feature::Field("configurations");
 
 /// Reads a configuration file. Like kustomize, it takes the first document.
 pub(crate) fn configuration(path: &RepoPath, bytes: &[u8]) -> Result<Tables, Vec<Issue>> {
-    let found = documents(path, bytes, |reader, root, _| tables(reader, root))?;
+    let found = documents(path, bytes, Documents::First, |reader, root, _| {
+        tables(reader, root)
+    })?;
     Ok(found.into_iter().next().unwrap_or_default())
 }
 

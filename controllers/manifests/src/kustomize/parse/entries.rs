@@ -74,10 +74,7 @@ fn image<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<ImageEntry> {
             _ => reader.unknown(Feature::Images, &field),
         }
     }
-    let Some(name) = name else {
-        nameless(reader, Feature::Images, item);
-        return None;
-    };
+    let name = name.unwrap_or_else(|| reader.located(item.value, String::new()));
     match Expression::of_image(&name.value) {
         Ok(matches) => Some(ImageEntry {
             name,

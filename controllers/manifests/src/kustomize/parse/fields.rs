@@ -1,9 +1,11 @@
 //! Parses the top-level fields of a kustomization file.
 
-use model::{Actor, Location, RepoPath};
+use model::{Location, RepoPath};
 
 use super::reader::{Field, Reader, as_text, is_null};
-use super::{Kustomization, PatchField, entries, generator, patch, replacement};
+use super::{
+    Inline, Kustomization, PatchField, entries, generator, output, patch, replacement, transformer,
+};
 use crate::kustomize::issue::{Feature, Issue, location};
 use crate::kustomize::names::End;
 use crate::kustomize::path::has_credentials;
@@ -14,34 +16,62 @@ const KIND: &str = "Kustomization";
 const COMPONENT_API_VERSION: &str = "kustomize.config.k8s.io/v1alpha1";
 const COMPONENT_KIND: &str = "Component";
 
-/// Unsupported kustomize fields, with their types and their replacements, if any.
-const UNMODELLED: [(&str, Shape, &str); 7] = [
-    ("buildMetadata", Shape::List, ""),
-    ("crds", Shape::List, ""),
-    ("helmChartInflationGenerator", Shape::List, "helmCharts"),
-    ("imageTags", Shape::List, "images"),
-    ("openapi", Shape::Mapping, ""),
-    ("sortOptions", Shape::Order, ""),
-    ("validators", Shape::List, ""),
+/// Unsupported kustomize fields, with their types.
+const UNMODELLED: [(&str, Shape); 3] = [
+    ("crds", Shape::List),
+    ("openapi", Shape::Mapping),
+    ("validators", Shape::List),
 ];
+
+/// The documents of a file that kustomize reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Documents {
+    All,
+    First,
+}
 
 /// Reads each document of a file that a kustomization names, with its position.
 pub(super) fn documents<T>(
     path: &RepoPath,
     bytes: &[u8],
+    which: Documents,
+    read: impl for<'a> FnMut(&mut Reader<'a>, &Field<'a>, usize) -> T,
+) -> Result<Vec<T>, Vec<Issue>> {
+    let text = crate::encoding::decode(bytes)
+        .ok_or_else(|| vec![unparseable(path, 1, "the file is not UTF-8".to_owned())])?;
+    documents_at(path, &text, (0, 0), which, read)
+}
+
+/// Like [`documents`], for a string in a kustomization.
+pub(super) fn inline_documents<T>(
+    path: &RepoPath,
+    inline: &Inline,
+    read: impl for<'a> FnMut(&mut Reader<'a>, &Field<'a>, usize) -> T,
+) -> Result<Vec<T>, Vec<Issue>> {
+    documents_at(
+        path,
+        &inline.text,
+        (inline.at as usize, inline.line - 1),
+        Documents::All,
+        read,
+    )
+}
+
+fn unparseable(path: &RepoPath, line: u32, message: String) -> Issue {
+    let at = location(path, line, None);
+    Issue::of_author(Feature::Unparseable, at, message, "repair the file")
+}
+
+/// Reads the documents of a text that some bytes and lines of its file precede.
+fn documents_at<T>(
+    path: &RepoPath,
+    text: &str,
+    (bytes_before, lines_before): (usize, u32),
+    which: Documents,
     mut read: impl for<'a> FnMut(&mut Reader<'a>, &Field<'a>, usize) -> T,
 ) -> Result<Vec<T>, Vec<Issue>> {
-    let issue = |line, message: String| {
-        Issue::of_author(
-            Feature::Unparseable,
-            location(path, line, None),
-            message,
-            "repair the file",
-        )
-    };
-    let text = crate::encoding::decode(bytes)
-        .ok_or_else(|| vec![issue(1, "the file is not UTF-8".to_owned())])?;
-    let composed = yaml::compose(&text).map_err(|error| {
+    let issue = |line, message| unparseable(path, lines_before + line, message);
+    let composed = yaml::compose(text).map_err(|error| {
         vec![issue(
             error.line,
             format!("the file does not parse: {}", error.problem),
@@ -52,15 +82,23 @@ pub(super) fn documents<T>(
         .documents
         .iter()
         .enumerate()
-        .filter(|(_, it)| !it.is_empty())
+        .take_while(|(index, _)| *index == 0 || which == Documents::All)
+        .filter(|(_, it)| !it.is_empty() && !is_null(&it.root))
     {
         issues.extend(
             document
                 .problem
                 .as_ref()
+                .filter(|it| which == Documents::All || !it.kind.is_readable())
                 .map(|it| issue(it.line, it.kind.to_string())),
         );
-        let mut reader = Reader::new(path, &composed.body, composed.before, &document.root);
+        let mut reader = Reader::new(
+            path,
+            &composed.body,
+            bytes_before + composed.before,
+            &document.root,
+        );
+        reader.lines_before = lines_before;
         let root = Field {
             name: "",
             way: String::new(),
@@ -103,12 +141,17 @@ pub(crate) fn parse(path: &RepoPath, bytes: &[u8]) -> Kustomization {
             return unreadable(Some(error.line), message, "repair the file");
         }
     };
+    // Kustomize ignores further documents.
     let Some(first) = composed.documents.first() else {
         let message = "the kustomization is empty".to_owned();
         return unreadable(None, message, EMPTY_REMEDY);
     };
     let mut reader = Reader::new(path, &composed.body, composed.before, &first.root);
-    check_documents(&mut reader, &composed.documents);
+    if let Some(problem) = first.problem.as_ref().filter(|it| !it.kind.is_readable()) {
+        reader
+            .issues
+            .push(unparseable(path, problem.line, problem.kind.to_string()));
+    }
     let mut kustomization = read(&mut reader, first);
     kustomization.has_credentials = has_credentials(&text);
     kustomization.issues = reader.issues;
@@ -118,40 +161,10 @@ pub(crate) fn parse(path: &RepoPath, bytes: &[u8]) -> Kustomization {
 
 const EMPTY_REMEDY: &str = "list what it builds under resources:, or an empty list";
 
-fn check_documents(reader: &mut Reader<'_>, documents: &[Document]) {
-    if let Some(second) = documents
-        .iter()
-        .skip(1)
-        .find(|document| !document.is_empty())
-    {
-        reader.report(
-            Feature::Unparseable,
-            &second.root,
-            "",
-            "the file contains several documents, and kustomize reads only the first",
-            "leave one document in the file, and move objects to files of their own",
-        );
-    }
-    let problem = documents.first().and_then(|first| first.problem.as_ref());
-    if let Some(problem) = problem {
-        let at = Location {
-            path: reader.path.clone(),
-            line: Some(problem.line),
-            field: None,
-        };
-        reader.issues.push(Issue::of_author(
-            Feature::Unparseable,
-            at,
-            problem.kind.to_string(),
-            "repair the file",
-        ));
-    }
-}
-
 fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
     let mut kustomization = Kustomization::default();
     let mut says_something = false;
-    let (mut bases, mut patches) = (Vec::new(), Vec::new());
+    let (mut bases, mut patches, mut image_tags) = (Vec::new(), Vec::new(), Vec::new());
     let fields = reader.fields(Feature::Unparseable, &document.root, "");
     let is_component = fields
         .iter()
@@ -179,6 +192,13 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
             "commonAnnotations" => kustomization.common_annotations = reader.pairs(&field),
             "replicas" => kustomization.replicas = entries::replicas(reader, &field),
             "images" => kustomization.images = entries::images(reader, &field),
+            "imageTags" => image_tags = entries::images(reader, &field),
+            "sortOptions" => kustomization
+                .root_issues
+                .extend(output::sort_options(reader, &field)),
+            "buildMetadata" => kustomization
+                .root_issues
+                .extend(output::build_metadata(reader, &field)),
             "configMapGenerator" => kustomization.config_maps = generator::read(reader, &field),
             "secretGenerator" => kustomization.secrets = generator::read(reader, &field),
             "namePrefix" | "nameSuffix" => {
@@ -191,16 +211,17 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
                 kustomization.affixes.extend(text.map(|text| (end, text)));
             }
             "configurations" => kustomization.configurations = reader.texts(&field),
-            "transformers" => kustomization.transformers = reader.texts(&field),
-            "generators" => kustomization.plugins = reader.texts(&field),
+            "transformers" => kustomization.transformers = transformer::entries(reader, &field),
+            "generators" => kustomization.plugins = reader.words(&field),
             "replacements" => kustomization.replacements = replacement::entries(reader, &field),
             "vars" => kustomization.vars = replacement::vars(reader, &field),
-            "helmCharts" => {
+            "helmCharts" | "helmChartInflationGenerator" => {
                 for chart in reader.items(Feature::Unparseable, &field) {
                     kustomization.charts.push(reader.line(chart.value));
-                    let chart = chart.value.to_value();
-                    for key in ["valuesFile", "additionalValuesFiles"] {
-                        mentions(&chart[key], &mut kustomization.mentions);
+                    for field in reader.fields(Feature::Unparseable, chart.value, &chart.way) {
+                        if ["values", "valuesFile", "additionalValuesFiles"].contains(&field.name) {
+                            mentions(&field.value.to_value(), &mut kustomization.mentions);
+                        }
                     }
                 }
             }
@@ -210,9 +231,9 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
                 kustomization.generator_options = generator::options(reader, &field);
             }
             name => match UNMODELLED.iter().find(|(known, ..)| *known == name) {
-                Some((_, shape, _)) if shape.is_absent(field.value) => {}
-                Some((key, _, instead)) => {
-                    unmodelled(reader, &field, key, instead);
+                Some((_, shape)) if shape.is_absent(field.value) => {}
+                Some((key, _)) => {
+                    unmodelled(reader, &field, key);
                     mentions(&field.value.to_value(), &mut kustomization.mentions);
                 }
                 None => reader.unknown(Feature::Unparseable, &field),
@@ -220,6 +241,7 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
         }
     }
     kustomization.resources.append(&mut bases);
+    kustomization.images.append(&mut image_tags);
     patches.sort_by_key(|patch| patch.field);
     kustomization.patches = patches;
     kustomization
@@ -296,21 +318,13 @@ fn metadata<'a>(reader: &mut Reader<'a>, field: &Field<'a>) {
 }
 
 /// Reports a field that kustomize knows and this module does not, by its own name.
-fn unmodelled<'a>(reader: &mut Reader<'a>, field: &Field<'a>, key: &'static str, instead: &str) {
-    let remedy = match instead {
-        "" => format!("remove {key}, or point spec.path at a folder without it"),
-        instead => format!("write it under {instead}:"),
-    };
-    let at = reader.location(field.value, &field.way);
-    reader.issues.push(Issue {
-        actor: Actor::Nobody,
-        ..Issue::of_author(
-            Feature::Field(key),
-            at,
-            format!("{key} is not supported yet"),
-            remedy,
-        )
-    });
+fn unmodelled<'a>(reader: &mut Reader<'a>, field: &Field<'a>, key: &'static str) {
+    reader.issues.push(Issue::unsupported(
+        Feature::Field(key),
+        reader.location(field.value, &field.way),
+        format!("{key} is not supported yet"),
+        format!("remove {key}, or point spec.path at a folder without it"),
+    ));
 }
 
 /// The type of a field.
@@ -319,8 +333,6 @@ pub(super) enum Shape {
     Text,
     List,
     Mapping,
-    /// A mapping that has an effect even when empty.
-    Order,
 }
 
 impl Shape {

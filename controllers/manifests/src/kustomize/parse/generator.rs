@@ -108,24 +108,12 @@ fn entry<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<ConfigMapEntry
     })
 }
 
+/// Reads a behavior. To kustomize, any unknown word means `create`.
 fn behavior<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Behavior {
-    let text = reader.word(Feature::ConfigMapGenerator, field);
-    match text.as_ref().map_or("create", |text| &text.value) {
-        "create" => Behavior::Create,
+    match reader.string(field).as_str() {
         "merge" => Behavior::Merge,
         "replace" => Behavior::Replace,
-        other => {
-            let message = format!("unknown behavior {other:?}");
-            let remedy = "write create, merge or replace";
-            reader.report(
-                Feature::ConfigMapGenerator,
-                field.value,
-                &field.way,
-                message,
-                remedy,
-            );
-            Behavior::Create
-        }
+        _ => Behavior::Create,
     }
 }
 

@@ -1,7 +1,5 @@
 //! Entries of `patches:`.
 
-use model::Actor;
-
 use super::Located;
 use super::expression::Expression;
 use super::reader::{Field, Reader, as_text, is_null};
@@ -23,6 +21,14 @@ pub struct PatchEntry {
     pub field: PatchField,
     /// Its position in that list.
     pub index: usize,
+    pub(crate) options: PatchOptions,
+}
+
+/// The parts of an object's identity that a strategic-merge patch may change.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct PatchOptions {
+    pub(crate) allow_name_change: bool,
+    pub(crate) allow_kind_change: bool,
 }
 
 /// The lists of patches, in the order in which they are applied.
@@ -38,7 +44,7 @@ pub enum PatchField {
     Transformer,
 }
 
-/// A patch that is written in the kustomization.
+/// A patch or a transformer that is written in the kustomization.
 #[derive(Debug, Clone)]
 pub struct Inline {
     /// Its text with the indentation that it has there, so that offsets in it are offsets in the file.
@@ -46,6 +52,9 @@ pub struct Inline {
     /// The offset and the line at which that text starts.
     pub(crate) at: u32,
     pub(crate) line: u32,
+    /// Whether the text is the decoded value of a folded or escaped string instead. Its offsets then still fall within
+    /// that string, but the file has other bytes there.
+    pub(crate) is_decoded: bool,
 }
 
 impl PatchField {
@@ -126,7 +135,7 @@ fn strategic_merge<'a>(
         .text(Feature::Unparseable, item)
         .unwrap_or_else(|| reader.located(item.value, String::new()));
     let field = PatchField::StrategicMerge;
-    if path.value.contains(": ") || path.value.contains('\n') {
+    if is_inline(&path.value) {
         return inline_entry(reader, item, None, field, index);
     }
     Some(PatchEntry {
@@ -135,7 +144,13 @@ fn strategic_merge<'a>(
         target: None,
         field,
         index,
+        options: PatchOptions::default(),
     })
+}
+
+/// Whether an entry that may be either is YAML and not a path.
+pub(super) fn is_inline(entry: &str) -> bool {
+    entry.is_empty() || entry.starts_with('{') || entry.contains(": ") || entry.contains('\n')
 }
 
 pub(super) fn entry<'a>(
@@ -145,6 +160,7 @@ pub(super) fn entry<'a>(
     index: usize,
 ) -> Option<PatchEntry> {
     let (mut path, mut inline, mut target) = (None, None, None);
+    let mut options = PatchOptions::default();
     let issues_before = reader.issues.len();
     for field in reader.fields(Feature::Unparseable, item.value, &item.way) {
         match field.name {
@@ -157,8 +173,7 @@ pub(super) fn entry<'a>(
             }
             "target" if is_null(field.value) => {}
             "target" => target = Some(self::target(reader, &field)),
-            "options" => options(reader, &field),
-            "apiVersion" | "kind" | "metadata" if list == PatchField::Transformer => {}
+            "options" => options = self::options(reader, &field),
             _ => reader.unknown(Feature::Unparseable, &field),
         }
     }
@@ -170,6 +185,7 @@ pub(super) fn entry<'a>(
                 target,
                 field: list,
                 index,
+                options,
             });
         }
         (Some(_), Some(_)) => reader.report(
@@ -182,7 +198,10 @@ pub(super) fn entry<'a>(
             ),
             "remove one of them",
         ),
-        (None, Some(patch)) => return inline_entry(reader, &patch, target, list, index),
+        (None, Some(patch)) => {
+            let entry = inline_entry(reader, &patch, target, list, index)?;
+            return Some(PatchEntry { options, ..entry });
+        }
         (None, None) if reader.issues.len() > issues_before => {}
         (None, None) => reader.report(
             Feature::Unparseable,
@@ -202,37 +221,47 @@ fn inline_entry<'a>(
     field: PatchField,
     index: usize,
 ) -> Option<PatchEntry> {
-    let inline = locate(reader, patch.value, field);
-    if inline.is_none() {
-        let at = reader.location(patch.value, &patch.way);
-        reader.issues.push(Issue {
-            actor: Actor::Nobody,
-            ..Issue::of_author(
-                Feature::PatchesInline,
-                at,
-                "an inline patch that is folded or has escapes is not supported",
-                "write it as a literal block (patch: |-), or move it to a file",
-            )
-        });
-    }
-    let path = reader.located(patch.value, String::new());
+    let is_trimmed = matches!(field, PatchField::Patches | PatchField::Transformer);
     Some(PatchEntry {
-        path,
-        inline: Some(inline?),
+        path: reader.located(patch.value, String::new()),
+        inline: Some(inline(reader, patch, is_trimmed)?),
         target,
         field,
         index,
+        options: PatchOptions::default(),
     })
 }
 
-/// Finds the text of an inline patch in the file. Returns `None` unless it means the same there as when decoded.
-fn locate(reader: &Reader<'_>, node: &yaml::Node, field: PatchField) -> Option<Inline> {
-    let decoded = as_text(node)?;
-    let decoded = if matches!(field, PatchField::Patches | PatchField::Transformer) {
-        decoded.trim()
-    } else {
-        decoded
-    };
+/// Reads a string that holds YAML.
+pub(super) fn inline<'a>(
+    reader: &mut Reader<'a>,
+    field: &Field<'a>,
+    is_trimmed: bool,
+) -> Option<Inline> {
+    let node = field.value;
+    let decoded = as_text(node).unwrap_or_default();
+    let decoded = if is_trimmed { decoded.trim() } else { decoded };
+    let inline = locate(reader, node, decoded).or_else(|| {
+        (decoded.len() <= node.end - node.start).then(|| Inline {
+            text: decoded.to_owned(),
+            at: reader.at(node),
+            line: reader.line(node),
+            is_decoded: true,
+        })
+    });
+    if inline.is_none() {
+        reader.issues.push(Issue::unsupported(
+            Feature::PatchesInline,
+            reader.location(node, &field.way),
+            "inline YAML that its escapes make longer is not supported",
+            "write it as a literal block (|-), or move it to a file",
+        ));
+    }
+    inline
+}
+
+/// Finds inline YAML in the file. Returns `None` unless it means the same there as when decoded.
+fn locate(reader: &Reader<'_>, node: &yaml::Node, decoded: &str) -> Option<Inline> {
     let written = reader.body.get(node.start..node.end)?;
     let (start, text) = if matches!(
         node.kind,
@@ -264,21 +293,20 @@ fn locate(reader: &Reader<'_>, node: &yaml::Node, field: PatchField) -> Option<I
         text,
         at: reader.at(node) + offset(start),
         line: reader.line(node) + offset(written[..start].matches('\n').count()),
+        is_decoded: false,
     })
 }
 
-/// Refuses options that are switched on.
-fn options<'a>(reader: &mut Reader<'a>, field: &Field<'a>) {
+fn options<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> PatchOptions {
+    let mut options = PatchOptions::default();
     for field in reader.fields(Feature::Unparseable, field.value, &field.way) {
         match field.name {
-            "allowNameChange" | "allowKindChange" => {
-                if reader.flag(&field) {
-                    reader.not_modelled(&field, "patches.options");
-                }
-            }
+            "allowNameChange" => options.allow_name_change = reader.flag(&field),
+            "allowKindChange" => options.allow_kind_change = reader.flag(&field),
             _ => reader.unknown(Feature::Unparseable, &field),
         }
     }
+    options
 }
 
 pub(super) fn target<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Target {

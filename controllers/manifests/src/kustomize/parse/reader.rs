@@ -1,14 +1,14 @@
 //! Typed access to one YAML document that records the location of every error.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
-use model::{Actor, Location, RepoPath};
+use model::{Location, RepoPath};
 use serde_json::Value;
 
-use super::{Located, Pairs};
+use super::{Located, Pairs, field_names};
 use crate::kustomize::issue::{Feature, Issue, location};
 use crate::kustomize::lines::{LineIndex, offset};
-use crate::yaml::{Entry, Kind, Node};
+use crate::yaml::{Kind, Node};
 
 /// Reads the fields of a document and keeps what is wrong with them.
 pub(super) struct Reader<'a> {
@@ -18,7 +18,15 @@ pub(super) struct Reader<'a> {
     lines: LineIndex,
     /// The bytes before the text that positions count in.
     before: usize,
-    anchors: HashMap<&'a str, &'a Node>,
+    /// How many lines precede that text.
+    pub(super) lines_before: u32,
+    /// Whether unknown fields are ignored and integers and booleans count as strings, as in the files of transformers
+    /// and replacements.
+    pub(super) is_lenient: bool,
+    /// Whether a field name in another case is unknown.
+    pub(super) is_case_sensitive: bool,
+    /// The nodes with each anchor name, in file order.
+    anchors: HashMap<&'a str, Vec<&'a Node>>,
 }
 
 /// A field of a mapping.
@@ -34,25 +42,18 @@ pub(super) struct Field<'a> {
 impl<'a> Reader<'a> {
     pub(super) fn new(path: &'a RepoPath, body: &'a str, before: usize, root: &'a Node) -> Self {
         let mut anchors = HashMap::new();
-        let twice = collect_anchors(root, &mut anchors);
-        let mut reader = Self {
+        collect_anchors(root, &mut anchors);
+        Self {
             path,
             issues: Vec::new(),
             body,
             lines: LineIndex::new(body),
             before,
+            lines_before: 0,
+            is_lenient: false,
+            is_case_sensitive: false,
             anchors,
-        };
-        if let Some(twice) = twice {
-            reader.report(
-                Feature::Unparseable,
-                twice,
-                "",
-                "duplicate anchor name",
-                "give each anchor a name of its own",
-            );
         }
-        reader
     }
 
     /// Reports an issue that can be fixed by editing the file.
@@ -75,7 +76,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn line(&self, node: &Node) -> u32 {
-        self.lines.line_of(offset(node.start))
+        self.lines_before + self.lines.line_of(offset(node.start))
     }
 
     pub(super) fn at(&self, node: &Node) -> u32 {
@@ -93,7 +94,15 @@ impl<'a> Reader<'a> {
     /// Returns what an alias stands for, or the node itself.
     pub(super) fn resolve(&self, node: &'a Node) -> &'a Node {
         match &node.kind {
-            Kind::Alias { name, .. } => self.anchors.get(name.as_str()).copied().unwrap_or(node),
+            Kind::Alias { name, .. } => {
+                let anchored = self.anchors.get(name.as_str()).into_iter().flatten();
+                let mut earlier = anchored.filter(|it| it.start < node.start);
+                // An alias inside its own anchor stays unresolved, so that no merge is endless.
+                earlier
+                    .next_back()
+                    .filter(|it| it.end <= node.start)
+                    .unwrap_or(&node)
+            }
             _ => node,
         }
     }
@@ -107,37 +116,68 @@ impl<'a> Reader<'a> {
         self.report(feature, node, way, message, remedy);
     }
 
-    /// Returns the fields of a mapping; nothing where it is null or no mapping.
+    /// Returns the fields of a mapping under their documented names, since kustomize ignores their case.
     pub(super) fn fields(&mut self, feature: Feature, node: &'a Node, way: &str) -> Vec<Field<'a>> {
-        let entries: &[Entry] = match &node.kind {
-            Kind::Mapping { entries, .. } => entries,
-            _ if is_null(node) => &[],
-            _ => {
-                self.wrong_type(feature, node, way, "a mapping");
-                &[]
-            }
-        };
-        if let Some(merge) = entries.iter().find(|entry| entry.merge) {
-            self.report(
-                feature,
-                &merge.key,
-                way,
-                "the kustomization contains a merge key",
-                "write its fields out",
-            );
+        let mut fields = self.entries(feature, node, way);
+        if self.is_case_sensitive {
+            return fields;
         }
-        let entries = entries.iter().filter(|entry| !entry.merge);
-        entries
-            .map(|entry| Field {
-                name: entry.name(),
-                way: match way {
-                    "" => entry.name().to_owned(),
-                    way => format!("{way}.{}", entry.name()),
-                },
-                value: self.resolve(&entry.value),
-                place: &entry.value,
-            })
-            .collect()
+        let mut seen = HashSet::new();
+        for field in &mut fields {
+            field.name = field_names::canonical(field.name);
+            if !seen.insert(field.name) {
+                let message = format!("{} is written twice, in different case", field.name);
+                self.report(
+                    feature,
+                    field.place,
+                    &field.way,
+                    message,
+                    "keep one of the two",
+                );
+            }
+        }
+        fields
+    }
+
+    /// Returns the entries of a mapping; nothing where it is null or no mapping. Of equal keys the last one counts.
+    fn entries(&mut self, feature: Feature, node: &'a Node, way: &str) -> Vec<Field<'a>> {
+        if !matches!(node.kind, Kind::Mapping { .. }) && !is_null(node) {
+            self.wrong_type(feature, node, way, "a mapping");
+        }
+        let mut fields = Vec::new();
+        self.push_entries(node, way, &mut fields);
+        let mut seen = HashSet::new();
+        fields.reverse();
+        fields.retain(|field| seen.insert(field.name));
+        fields.reverse();
+        fields
+    }
+
+    /// Appends the entries of a mapping with its merge keys expanded, the one that counts last.
+    fn push_entries(&self, node: &'a Node, way: &str, fields: &mut Vec<Field<'a>>) {
+        let Kind::Mapping { entries, .. } = &node.kind else {
+            return;
+        };
+        for entry in entries {
+            let value = self.resolve(&entry.value);
+            match &value.kind {
+                Kind::Sequence { items, .. } if entry.merge => {
+                    for item in items.iter().rev() {
+                        self.push_entries(self.resolve(item), way, fields);
+                    }
+                }
+                _ if entry.merge => self.push_entries(value, way, fields),
+                _ => fields.push(Field {
+                    name: entry.name(),
+                    way: match way {
+                        "" => entry.name().to_owned(),
+                        way => format!("{way}.{}", entry.name()),
+                    },
+                    value,
+                    place: &entry.value,
+                }),
+            }
+        }
     }
 
     /// Returns the items of a list; nothing where it is null or no list.
@@ -166,6 +206,10 @@ impl<'a> Reader<'a> {
         match as_text(field.value) {
             Some(text) => Some(self.located(field.place, text.to_owned())),
             None => {
+                let value = field.value.to_value();
+                if self.is_lenient && (value.is_i64() || value.is_boolean()) {
+                    return Some(self.located(field.place, value.to_string()));
+                }
                 if !is_null(field.value) {
                     self.wrong_type(feature, field.value, &field.way, "a string");
                 }
@@ -202,6 +246,15 @@ impl<'a> Reader<'a> {
         texts
     }
 
+    /// Returns the strings of a list that are neither empty nor null.
+    pub(super) fn words(&mut self, field: &Field<'a>) -> Vec<Located<String>> {
+        let items = self.items(Feature::Unparseable, field);
+        items
+            .iter()
+            .filter_map(|item| self.word(Feature::Unparseable, item))
+            .collect()
+    }
+
     /// Returns a switch; off where it is null or no boolean.
     pub(super) fn flag(&mut self, field: &Field<'a>) -> bool {
         match &field.value.kind {
@@ -218,13 +271,16 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns keys with texts.
+    /// Returns keys with strings; a null is an empty string.
     pub(super) fn pairs(&mut self, field: &Field<'a>) -> Pairs {
-        let fields = self.fields(Feature::Unparseable, field.value, &field.way);
+        let fields = self.entries(Feature::Unparseable, field.value, &field.way);
         let mut pairs = Vec::with_capacity(fields.len());
         for field in fields {
             if is_null(field.value) {
-                self.wrong_type(Feature::Unparseable, field.value, &field.way, "a string");
+                pairs.push((
+                    field.name.to_owned(),
+                    self.located(field.place, String::new()),
+                ));
             } else if let Some(text) = self.text(Feature::Unparseable, &field) {
                 pairs.push((field.name.to_owned(), text));
             }
@@ -232,22 +288,11 @@ impl<'a> Reader<'a> {
         pairs
     }
 
-    /// Reports a valid kustomize field that is not supported.
-    pub(super) fn not_modelled(&mut self, field: &Field<'a>, key: &'static str) {
-        let at = self.location(field.value, &field.way);
-        self.issues.push(Issue {
-            actor: Actor::Nobody,
-            ..Issue::of_author(
-                Feature::Field(key),
-                at,
-                format!("{key} is not supported yet"),
-                format!("remove {}", field.way),
-            )
-        });
-    }
-
     /// Reports a field that kustomize does not know.
     pub(super) fn unknown(&mut self, feature: Feature, field: &Field<'a>) {
+        if self.is_lenient {
+            return;
+        }
         self.report(
             feature,
             field.value,
@@ -292,24 +337,21 @@ pub(super) fn as_text(node: &Node) -> Option<&str> {
     }
 }
 
-/// Collects the anchored nodes, and returns one whose anchor has a name that another one has.
-fn collect_anchors<'a>(
-    node: &'a Node,
-    anchors: &mut HashMap<&'a str, &'a Node>,
-) -> Option<&'a Node> {
-    let mut twice = None;
-    if let Some(anchor) = &node.anchor
-        && anchors.insert(anchor, node).is_some()
-    {
-        twice = Some(node);
+/// Collects the anchored nodes in file order.
+fn collect_anchors<'a>(node: &'a Node, anchors: &mut HashMap<&'a str, Vec<&'a Node>>) {
+    if let Some(anchor) = &node.anchor {
+        anchors.entry(anchor).or_default().push(node);
     }
-    let below: Vec<&Node> = match &node.kind {
-        Kind::Scalar { .. } | Kind::Alias { .. } => Vec::new(),
-        Kind::Sequence { items, .. } => items.iter().collect(),
-        Kind::Mapping { entries, .. } => entries.iter().map(|entry| &entry.value).collect(),
-    };
-    for node in below {
-        twice = collect_anchors(node, anchors).or(twice);
+    match &node.kind {
+        Kind::Scalar { .. } | Kind::Alias { .. } => {}
+        Kind::Sequence { items, .. } => {
+            items.iter().for_each(|item| collect_anchors(item, anchors));
+        }
+        Kind::Mapping { entries, .. } => {
+            for entry in entries {
+                collect_anchors(&entry.key, anchors);
+                collect_anchors(&entry.value, anchors);
+            }
+        }
     }
-    twice
 }

@@ -3,7 +3,7 @@
 use model::RepoPath;
 
 use super::configuration::type_part;
-use super::fields::documents;
+use super::fields::{Documents, Shape, documents};
 use super::reader::{Field, Reader, is_null};
 use super::{Located, Target, patch};
 use crate::kustomize::field_path::split;
@@ -77,9 +77,15 @@ pub(crate) struct Var {
 
 pub(super) fn entries<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Vec<ReplacementEntry> {
     let items = reader.items(FEATURE, field);
-    let entry = |item: &Field<'a>| match &reader.fields(FEATURE, item.value, &item.way)[..] {
-        [only] if only.name == "path" => reader.text(FEATURE, only).map(ReplacementEntry::Path),
-        _ => replacement(reader, item).map(|it| ReplacementEntry::Inline(Box::new(it))),
+    let entry = |item: &Field<'a>| {
+        let mut fields = reader.fields(FEATURE, item.value, &item.way);
+        let is_unset =
+            |it: &Field<'_>| ["source", "targets"].contains(&it.name) && is_null(it.value);
+        fields.retain(|field| !is_unset(field));
+        match &fields[..] {
+            [only] if only.name == "path" => reader.text(FEATURE, only).map(ReplacementEntry::Path),
+            _ => replacement(reader, item).map(|it| ReplacementEntry::Inline(Box::new(it))),
+        }
     };
     items.iter().filter_map(entry).collect()
 }
@@ -89,15 +95,18 @@ pub(crate) fn replacement_file(
     path: &RepoPath,
     bytes: &[u8],
 ) -> Result<Vec<Replacement>, Vec<Issue>> {
-    let found = documents(path, bytes, |reader, root, _| match root.value.kind {
-        Kind::Sequence { .. } => {
-            let items = reader.items(FEATURE, root);
-            items
-                .iter()
-                .filter_map(|item| replacement(reader, item))
-                .collect()
+    let found = documents(path, bytes, Documents::First, |reader, root, _| {
+        reader.is_lenient = true;
+        match root.value.kind {
+            Kind::Sequence { .. } => {
+                let items = reader.items(FEATURE, root);
+                items
+                    .iter()
+                    .filter_map(|item| replacement(reader, item))
+                    .collect()
+            }
+            _ => Vec::from_iter(replacement(reader, root)),
         }
-        _ => Vec::from_iter(replacement(reader, root)),
     })?;
     Ok(found.into_iter().next().unwrap_or_default())
 }
@@ -107,6 +116,7 @@ fn replacement<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Option<Replacem
     for field in reader.fields(FEATURE, item.value, &item.way) {
         match field.name {
             "source" | "sourceValue" | "targets" if is_null(field.value) => {}
+            "path" if Shape::Text.is_absent(field.value) => {}
             "source" => sources.push(source(reader, &field)),
             "sourceValue" => sources.push(ReplacementSource::Value(reader.string(&field))),
             "targets" => {
@@ -208,6 +218,8 @@ fn options<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> FieldOptions {
         match field.name {
             "delimiter" => options.delimiter = reader.word(FEATURE, &field).map(|text| text.value),
             "create" => options.create = reader.flag(&field),
+            "encoding" => drop(reader.string(&field)),
+            "index" if is_null(field.value) => {}
             "index" => match field.value.to_value().as_i64() {
                 Some(index) => options.index = index,
                 None => {
@@ -232,7 +244,6 @@ pub(super) fn vars<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Vec<Var> {
     items.iter().map(|item| var(reader, item)).collect()
 }
 
-/// Reads a var. Its keys are written in either case in practice, and kustomize accepts both.
 fn var<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Var {
     let mut var = Var {
         name: reader.located(item.value, String::new()),
@@ -243,7 +254,7 @@ fn var<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Var {
     };
     let mut api_version = String::new();
     for outer in reader.fields(Feature::Unparseable, item.value, &item.way) {
-        let key = outer.name.to_ascii_lowercase();
+        let key = outer.name;
         if key == "name" {
             var.name.value = reader.string(&outer);
             continue;
@@ -253,12 +264,12 @@ fn var<'a>(reader: &mut Reader<'a>, item: &Field<'a>) -> Var {
             continue;
         }
         for field in reader.fields(Feature::Unparseable, outer.value, &outer.way) {
-            match (key.as_str(), field.name.to_ascii_lowercase().as_str()) {
-                ("objref", "apiversion") => api_version = reader.string(&field),
+            match (key, field.name) {
+                ("objref", "apiVersion") => api_version = reader.string(&field),
                 ("objref", "name") => var.object = reader.string(&field),
                 ("objref", "namespace") => var.namespace = reader.string(&field),
                 ("objref", _) => type_part(reader, &field, &mut var.of),
-                (_, "fieldpath") => {
+                (_, "fieldPath") => {
                     if let Some(path) = reader.word(Feature::Unparseable, &field) {
                         var.path = split(&path.value)
                             .iter()

@@ -1,14 +1,17 @@
-//! The files of `transformers:`, as far as they configure built-in transformers.
+//! The entries of `transformers:`, as far as they configure built-in transformers.
 
 use model::{Actor, RepoPath};
+use serde_json::json;
 
 use super::configuration::field_specs;
-use super::fields::documents;
-use super::reader::{Field, Reader};
-use super::{Located, Pairs, PatchEntry, PatchField, ReplacementEntry, patch, replacement};
+use super::fields::{Documents, documents, inline_documents};
+use super::reader::{Field, Reader, is_null};
+use super::{Inline, Located, Pairs, PatchEntry, PatchField, ReplacementEntry, patch, replacement};
+use crate::kustomize::derived::scalar_text;
 use crate::kustomize::field_spec::FieldSpec;
 use crate::kustomize::issue::{Feature, Issue};
 use crate::kustomize::names::End;
+use crate::kustomize::namespace::{NamespaceOptions, Subjects};
 
 const FEATURE: Feature = Feature::Field("transformers");
 
@@ -18,21 +21,56 @@ pub(crate) enum Transformer {
     Labels(Pairs, Vec<FieldSpec>),
     Annotations(Pairs, Vec<FieldSpec>),
     Affix(End, Located<String>, Vec<FieldSpec>),
+    Namespace(Located<String>, NamespaceOptions, Vec<FieldSpec>),
     Patch(Box<PatchEntry>),
     Replacement(ReplacementEntry),
 }
 
+/// An entry of `transformers:`.
+#[derive(Debug, Clone)]
+pub(crate) enum TransformerEntry {
+    Inline(Inline),
+    Path(Located<String>),
+}
+
+/// Reads the list in the order in which kustomize applies it: inline entries come first.
+pub(super) fn entries<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Vec<TransformerEntry> {
+    let mut entries = Vec::new();
+    for item in reader.items(Feature::Unparseable, field) {
+        entries.extend(match reader.word(Feature::Unparseable, &item) {
+            Some(text) if patch::is_inline(&text.value) => {
+                patch::inline(reader, &item, false).map(TransformerEntry::Inline)
+            }
+            path => path.map(TransformerEntry::Path),
+        });
+    }
+    entries.sort_by_key(|entry| matches!(entry, TransformerEntry::Path(_)));
+    entries
+}
+
+/// Reads the steps of an inline entry in the kustomization `host`.
+pub(crate) fn inline_transformers(
+    host: &RepoPath,
+    inline: &Inline,
+) -> Result<Vec<Transformer>, Vec<Issue>> {
+    inline_documents(host, inline, steps).map(|steps| steps.concat())
+}
+
 /// Reads the steps of a file, in their order.
 pub(crate) fn transformers(path: &RepoPath, bytes: &[u8]) -> Result<Vec<Transformer>, Vec<Issue>> {
-    documents(path, bytes, steps).map(|steps| steps.concat())
+    documents(path, bytes, Documents::All, steps).map(|steps| steps.concat())
 }
 
 fn steps<'a>(reader: &mut Reader<'a>, root: &Field<'a>, document: usize) -> Vec<Transformer> {
+    reader.is_lenient = true;
     let value = root.value.to_value();
+    if value == json!({}) || value == json!([]) {
+        return Vec::new();
+    }
     let kind = value["kind"]
         .as_str()
         .filter(|_| value["apiVersion"] == "builtin");
-    if !value["metadata"]["name"].is_string() {
+    if scalar_text(&value["metadata"]["name"]).is_none_or(|name| name.is_empty()) {
         reader.report(
             FEATURE,
             root.value,
@@ -46,11 +84,12 @@ fn steps<'a>(reader: &mut Reader<'a>, root: &Field<'a>, document: usize) -> Vec<
             let entry = patch::entry(reader, root, PatchField::Transformer, document);
             return Vec::from_iter(entry.map(|entry| Transformer::Patch(Box::new(entry))));
         }
-        Some("LabelTransformer") => &["labels", "fieldSpecs"],
-        Some("AnnotationsTransformer") => &["annotations", "fieldSpecs"],
-        Some("PrefixTransformer") => &["prefix", "fieldSpecs"],
-        Some("SuffixTransformer") => &["suffix", "fieldSpecs"],
-        Some("PrefixSuffixTransformer") => &["prefix", "suffix", "fieldSpecs"],
+        Some("NamespaceTransformer") => return Vec::from_iter(namespace(reader, root)),
+        Some("LabelTransformer") => &["labels"],
+        Some("AnnotationsTransformer") => &["annotations"],
+        Some("PrefixTransformer") => &["prefix"],
+        Some("SuffixTransformer") => &["suffix"],
+        Some("PrefixSuffixTransformer") => &["prefix", "suffix"],
         Some("ReplacementTransformer") => &["replacements"],
         _ => {
             let message = format!("the transformer {} is not supported", value["kind"]);
@@ -67,14 +106,13 @@ fn steps<'a>(reader: &mut Reader<'a>, root: &Field<'a>, document: usize) -> Vec<
             return Vec::new();
         }
     };
+    // Kustomize configures these with another YAML library.
+    reader.is_case_sensitive = keys.contains(&"prefix") || keys.contains(&"suffix");
     let fields = reader.fields(FEATURE, root.value, "");
-    let is_known =
-        |name| keys.contains(&name) || ["apiVersion", "kind", "metadata"].contains(&name);
-    for field in fields.iter().filter(|field| !is_known(field.name)) {
-        reader.unknown(FEATURE, field);
-    }
     let named = |key: &str| fields.iter().find(|field| field.name == key);
-    let specs = named("fieldSpecs").map(|field| field_specs(reader, field));
+    let specs = named("fieldSpecs")
+        .filter(|field| !is_null(field.value))
+        .map(|field| field_specs(reader, field));
     let mut steps = Vec::new();
     for field in keys.iter().filter_map(|key| named(key)) {
         let fields = specs.clone().unwrap_or_default();
@@ -113,4 +151,34 @@ fn steps<'a>(reader: &mut Reader<'a>, root: &Field<'a>, document: usize) -> Vec<
         }
     }
     steps
+}
+
+/// Reads a `NamespaceTransformer`, whose own namespace is the one to set.
+fn namespace<'a>(reader: &mut Reader<'a>, root: &Field<'a>) -> Option<Transformer> {
+    let (mut namespace, mut options, mut fields) = (None, NamespaceOptions::default(), Vec::new());
+    for field in reader.fields(FEATURE, root.value, "") {
+        match field.name {
+            "metadata" => {
+                let metadata = reader.fields(FEATURE, field.value, &field.way);
+                let field = metadata.iter().find(|field| field.name == "namespace");
+                namespace = field.and_then(|field| reader.word(FEATURE, field));
+            }
+            "fieldSpecs" => fields = field_specs(reader, &field),
+            "unsetOnly" => options.unset_only = reader.flag(&field),
+            "setRoleBindingSubjects" => match reader.string(&field).as_str() {
+                "" | "defaultOnly" => {}
+                "allServiceAccounts" => options.subjects = Subjects::ServiceAccounts,
+                "none" => options.subjects = Subjects::None,
+                _ => reader.report(
+                    FEATURE,
+                    field.value,
+                    &field.way,
+                    "setRoleBindingSubjects has an unknown value",
+                    "write defaultOnly, allServiceAccounts or none",
+                ),
+            },
+            _ => {}
+        }
+    }
+    Some(Transformer::Namespace(namespace?, options, fields))
 }

@@ -7,12 +7,9 @@ use super::*;
 #[test]
 fn every_field_that_is_not_modelled_is_refused_by_its_own_name() {
     for (field, value) in [
-        ("buildMetadata", "[originAnnotations]"),
+        ("buildMetadata", "[managedByLabel]"),
         ("crds", "[c.json]"),
-        ("helmChartInflationGenerator", "[{chartName: x}]"),
-        ("imageTags", "[{name: nginx, newTag: '1'}]"),
         ("openapi", "{path: x.json}"),
-        ("sortOptions", "{order: fifo}"),
         ("validators", "[v.yaml]"),
     ] {
         let text = format!("resources: [r.yaml]\n{field}: {value}\n");
@@ -47,9 +44,6 @@ fn a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
         ("bases: []\n", ":1"),
         ("resources: []\napiVersion: v1\n", ":2"),
         ("resources: []\nkind: Deployment\n", ":2"),
-        ("resources: []\n---\nkind: ConfigMap\n", ":3"),
-        ("resources: []\nresources: []\n", ":2"),
-        ("resources: []\n? namespace\n: x\n", ":2"),
         ("resources: []\nResources: []\n", ":2"),
         ("resources: []\nmetadata: {name: x, uid: y}\n", ":2"),
         ("resources: [1]\n", ":1"),
@@ -62,7 +56,6 @@ fn a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
             "resources: []\nlabels:\n- pairs: {a: b}\n  includeSelectors: 'true'\n",
             ":4",
         ),
-        ("resources: []\n<<: {namespace: x}\n", ":2"),
         ("resources: [\n", ":2"),
     ] {
         let issues = refused(&[("app/kustomization.yaml", text)], "app");
@@ -79,7 +72,6 @@ fn a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
 #[test]
 fn entries_without_a_meaning_are_refused() {
     for (text, expected) in [
-        ("images: [{newTag: '1'}]", "images"),
         ("images: [{name: nginx, newTag: 1}]", "images"),
         ("images: [{name: nginx, newName: on}]", "images"),
         ("images: [{name: nginx, tagSuffix: x}]", "images"),
@@ -93,7 +85,7 @@ fn entries_without_a_meaning_are_refused() {
         ("replicas: [{name: web, count: -1}]", "replicas"),
         ("replicas: [{name: web, count: 1.5}]", "replicas"),
         ("replicas: [{name: web, count: '1'}]", "replicas"),
-        (r#"patches: [{patch: "a:\tb"}]"#, "patches-inline"),
+        (r#"patches: [{patch: "a\L\L\La"}]"#, "patches-inline"),
         ("patches: [{patch: x, path: r.yaml}]", "unparseable"),
         ("patches: [{}]", "unparseable"),
         (
@@ -103,10 +95,6 @@ fn entries_without_a_meaning_are_refused() {
         (
             "patches: [{path: r.yaml, target: {labelSelector: 'a in'}}]",
             "unparseable",
-        ),
-        (
-            "patches: [{path: r.yaml, options: {allowNameChange: true}}]",
-            "patches.options",
         ),
         ("patches: [{path: missing.yaml}]", "patches-outside-tree"),
         ("patches: [{path: ../../x.yaml}]", "patches-outside-tree"),
@@ -138,7 +126,7 @@ fn operations_that_change_the_kind_are_refused() {
 
 #[test]
 fn the_least_able_is_asked_for_all_of_a_file() {
-    let text = "resources: [1]\ncrds: [x]\nimages: [{newTag: '1'}]\n";
+    let text = "resources: [1]\ncrds: [x]\nimages: [{newTag: 1}]\n";
     let issues = refused(&[("app/kustomization.yaml", text)], "app");
     assert_eq!(
         told(&issues),

@@ -72,7 +72,7 @@ fn patches_find_their_objects() {
             "",
             &format!("{delete}---\n{}", patch("name: d, namespace: q"))
         ),
-        "refused"
+        "d of 1"
     );
     assert_eq!(
         patched(

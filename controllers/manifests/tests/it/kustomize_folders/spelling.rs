@@ -146,3 +146,37 @@ fn names_that_yaml_reads_otherwise_are_listed_as_they_are() {
         assert_eq!(bed.text(ROOT).lines().last(), Some(entry));
     }
 }
+
+#[test]
+fn a_value_in_a_quoted_inline_patch_without_an_api_version_is_edited() {
+    let patch = r#"- {target: {name: a}, patch: "kind: ConfigMap\nmetadata: {name: any}\ndata: {key: one}"}"#;
+    let mut bed = folder(&format!(
+        "namespace: demo\nResources: [web.yaml, all.yaml]\npatches:\n{patch}\n"
+    ));
+    bed.policy.kustomize.patches = manifests::kustomize::PatchMode::Edit;
+    let changed = bed.mirror(&config("a", "two"));
+    assert_eq!(
+        changed,
+        [
+            format!("-{patch}"),
+            format!("+{}", patch.replace("one", "two"))
+        ]
+    );
+}
+
+#[test]
+fn a_kustomization_with_a_duplicate_key_is_rendered_but_not_edited() {
+    let mut bed = folder("namespace: old\nresources: [all.yaml]\nnamespace: demo\n");
+    assert_eq!(bed.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
+    let refusal = bed.refused(&config("new", "x"));
+    assert!(refusal.to_string().contains("duplicate key"), "{refusal}");
+}
+
+#[test]
+fn origin_annotations_are_no_edit() {
+    let mut bed =
+        folder("namespace: demo\nresources: [all.yaml]\nbuildMetadata: [originAnnotations]\n");
+    let origin = "  annotations: {config.kubernetes.io/origin: 'path: all.yaml'}\ndata:";
+    let live = config("a", "z").replace("data:\n  key", &format!("{origin}\n  key"));
+    assert_eq!(bed.mirror(&live), ["-  key: x", "+  key: z"]);
+}

@@ -75,12 +75,8 @@ pub(crate) fn part(
 /// Fields that are known and not modelled, by their own names. An empty one says nothing.
 fn fields() -> Vec<Row> {
     [
-        ("buildMetadata", "[originAnnotations]", "[]"),
         ("crds", "[c.json]", "[]"),
-        ("helmChartInflationGenerator", "[{chartName: x}]", "[]"),
-        ("imageTags", "[{name: nginx, newTag: '1'}]", "[]"),
         ("openapi", "{path: x.json}", "{}"),
-        ("sortOptions", "{order: fifo}", ""),
         ("validators", "[v.yaml]", "[]"),
     ]
     .into_iter()
@@ -100,9 +96,9 @@ fn kustomizations() -> Vec<Row> {
         part(
             "unparseable",
             "a field that nobody knows",
-            ("Images: []", "images: []"),
-            "Images",
-            "Images",
+            ("imagez: []", "images: []"),
+            "imagez",
+            "imagez",
         ),
         part(
             "unparseable",
@@ -147,17 +143,13 @@ fn kustomizations() -> Vec<Row> {
             "labels[0].includeSelectors",
         )
         .live([&labelled("a: b")]),
-        refused(
+        part(
             "unparseable",
-            "a field of a kustomization that stands twice",
-        )
-        .given(root("namespace: other"))
-        .line("namespace: other")
-        .repaired(root("")),
-        refused("unparseable", "a kustomization of two documents")
-            .given(root("---\nnamespace: other"))
-            .line("namespace: other")
-            .repaired(root("")),
+            "a field that is written twice in different case",
+            ("Namespace: other", ""),
+            "Namespace",
+            "Namespace",
+        ),
         refused("unparseable", "a kustomization that does not parse")
             .given(root("images: [\n}"))
             .line("}")
@@ -202,15 +194,6 @@ fn entries() -> Vec<Row> {
     let count = |reason, texts, line, field| part("replicas", reason, texts, line, field);
     vec![
         image(
-            "an image without a name",
-            (
-                "images:\n- newTag: '2'",
-                "images:\n- name: nginx\n  newTag: '2'",
-            ),
-            "newTag",
-            "images[0]",
-        ),
-        image(
             "an image's tag that is a number",
             (
                 "images:\n- name: nginx\n  newTag: 2",
@@ -220,13 +203,13 @@ fn entries() -> Vec<Row> {
             "images[0].newTag",
         ),
         image(
-            "an image's key in another case",
+            "an image's key that is unknown",
             (
-                "images:\n- name: nginx\n  newtag: '2'",
+                "images:\n- name: nginx\n  tag: '2'",
                 "images:\n- name: nginx\n  newTag: '2'",
             ),
-            "newtag",
-            "images[0].newtag",
+            "tag",
+            "images[0].tag",
         ),
         image(
             "an image's suffix",

@@ -82,9 +82,9 @@ fn references() -> Vec<Row> {
         ),
         part(
             "patches-inline",
-            "an inline patch with escapes",
+            "an inline patch that its escapes make longer",
             (
-                "patches:\n- patch: \"a:\\tb\"",
+                "patches:\n- patch: \"a\\L\\L\\La\"",
                 "patches:\n- patch: ''\n  path: other.yaml",
             ),
             "- patch:",
@@ -97,16 +97,14 @@ fn references() -> Vec<Row> {
             "target",
             "patches[0]",
         ),
-        part(
-            "patches.options",
-            "a patch that may change names",
-            (
-                "patches:\n- path: other.yaml\n  options: {allowNameChange: true}",
-                "patches:\n- path: other.yaml\n  options: {allowNameChange: false}",
-            ),
-            "options",
-            "patches[0].options.allowNameChange",
-        ),
+        refused("patches.options", "a patch that changes the kind")
+            .given(|bed| {
+                root("patches:\n- path: p.yaml\n  target: {kind: ConfigMap}\n  options: {allowKindChange: true}")(bed);
+                bed.put("apps/p.yaml", &PATCH.replace("ConfigMap", "Secret"));
+            })
+            .at("apps/p.yaml")
+            .line("apiVersion")
+            .repaired(files([("apps/p.yaml", PATCH)])),
         refused("patches-json6902", "operations that change the kind")
             .given(|bed| {
                 root("patches:\n- path: p.yaml\n  target: {kind: ConfigMap}")(bed);

@@ -329,9 +329,8 @@ fn an_edit_of_an_image_changes_the_keys_that_its_entry_has() {
             "+  newTag: '4'"
         ]
     );
-    let issue = issue(&mut entry("  newtag: '3'\n"));
-    assert!(issue.message.starts_with("images: "), "{issue}");
-    assert_eq!(issue.at.unwrap().line, Some(6));
+    let changed = entry("  newtag: '3'\n").mirror(&image("reg.test/web:4"));
+    assert_eq!(changed, ["-  newtag: '3'", "+  newtag: '4'"]);
 }
 
 #[test]
