@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use manifests::kustomize::change::{Changed, DesiredChange, Normalizer, ObjectKey, change_with};
-use manifests::kustomize::node::Supplier;
+use manifests::kustomize::node::{Content, Supplier};
 use manifests::kustomize::{Cache, PatchMode, Render, Rendered};
 use model::FolderPath;
 use serde_json::{Map, Value, json};
@@ -93,16 +93,24 @@ impl Live {
         if rng.once_in(3) {
             all.retain(|pointer| pointer.ends_with("/image") || pointer == "/spec/replicas");
         }
-        let pointer = rng.pick(&all)?;
-        // Below `spec`, the parents that an added key needs in its document may have been there before, so they stay.
+        // A renamed list item is another item.
+        let pointer = rng
+            .pick(&all)
+            .filter(|pointer| !pointer.ends_with("/name"))?;
+        // An undo cannot tell whether a document had an empty mapping or none.
         let node = pointer
             .split('/')
             .skip(1)
-            .try_fold(&render.objects[at].node, |node, key| node.get(key));
-        let is_made_for_labels = pointer.starts_with("/spec")
-            && node.is_some_and(|node| {
-                matches!(node.supplier, Supplier::Label(_) | Supplier::Annotation(_))
+            .try_fold(&render.objects[at].node, |node, key| match &node.content {
+                Content::Sequence(items) => items.get(key.parse::<usize>().ok()?),
+                _ => node.get(key),
             });
+        let has_own_key = node.is_some_and(|node| match &node.content {
+            Content::Mapping(fields) => fields
+                .values()
+                .any(|it| matches!(it.supplier, Supplier::Document(_) | Supplier::Patch(_))),
+            _ => false,
+        });
         let value = wanted.pointer_mut(pointer)?;
         match value {
             Value::String(text) if pointer.ends_with("/image") => {
@@ -116,11 +124,13 @@ impl Live {
                 return None;
             }
             Value::String(text) if !text.is_empty() && !text.contains('\n') => {
-                text.push_str("-live")
+                text.push_str("-live");
             }
             Value::Number(number) => *value = (number.as_u64()? + 1).into(),
-            Value::Object(fields) if !fields.is_empty() && !is_made_for_labels => {
-                drop(fields.insert("live".to_owned(), "new".into()))
+            Value::Object(fields)
+                if has_own_key || (pointer == "/metadata/labels" && !fields.is_empty()) =>
+            {
+                fields.insert("live".to_owned(), "new".into());
             }
             _ => return None,
         }
