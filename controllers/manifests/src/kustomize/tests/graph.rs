@@ -271,14 +271,14 @@ fn what_stays_the_same_is_parsed_once() {
         counting.1.into_inner()
     };
     assert_eq!(read(&files, &mut cache), 5);
-    // Only the patch and what it lies over are looked at again, for how they are written.
-    assert_eq!(read(&files, &mut cache), 2);
+    assert_eq!(read(&files, &mut cache), 0);
     put(
         &mut files,
         "apps/x/r.yaml",
         &CONFIG_MAP.replace(": c", ": e"),
     );
-    assert_eq!(read(&files, &mut cache), 3);
+    // The changed file is compared and parsed. The patch and its document are read for their quotes.
+    assert_eq!(read(&files, &mut cache), 4);
     cache.retain(|path| path.as_str() == "base/d.yaml");
     assert_eq!(read(&files, &mut cache), 5);
 }
