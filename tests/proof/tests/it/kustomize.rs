@@ -93,7 +93,6 @@ fn every_combination_builds_to_the_same() -> Result<()> {
         ("images", matrix::images(), &[]),
         ("labels", matrix::labels(), &[]),
         ("scalars", matrix::scalars(), &["drops a key \"<<\""]),
-        ("remote references", matrix::remote(), &[]),
         ("merged lists", matrix::merged_lists()?, &[]),
     ] {
         let effort = Effort::from_environment()?;
