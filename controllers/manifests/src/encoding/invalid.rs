@@ -1,5 +1,6 @@
 //! Keeps the bytes of a file that are not UTF-8, such as Latin-1 letters, across an edit.
 
+use std::collections::HashMap;
 use std::ops::Range;
 
 use similar::{Algorithm, DiffOp, capture_diff_slices};
@@ -14,9 +15,17 @@ pub(super) fn restore(original: &[u8], edited: &str) -> Vec<u8> {
     let decoded = String::from_utf8_lossy(original);
     let before: Vec<&str> = decoded.split_inclusive('\n').collect();
     let after: Vec<&str> = edited.split_inclusive('\n').collect();
-    splice(&old, &before, &after, |old_lines, new_lines| {
+    let restored = splice(&old, &before, &after, |old_lines, new_lines| {
         restore_characters(&old[old_lines].concat(), &after[new_lines].concat())
-    })
+    });
+    // A line that has moved gets its bytes back.
+    let by_text: HashMap<&[u8], &[u8]> =
+        before.iter().map(|line| line.as_bytes()).zip(old).collect();
+    let lines = restored.split_inclusive(|byte| *byte == b'\n');
+    lines
+        .flat_map(|line| by_text.get(line).copied().unwrap_or(line))
+        .copied()
+        .collect()
 }
 
 /// Does the same within changed lines, for a comment behind an edited value.
@@ -69,6 +78,12 @@ fn splice(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_moved_line_keeps_its_bytes() {
+        let restored = restore(b"- a # f\xfcr\n- b\n- c\n", "- b\n- c\n- a # f\u{fffd}r\n");
+        assert_eq!(restored, b"- b\n- c\n- a # f\xfcr\n");
+    }
 
     #[test]
     fn invalid_bytes_are_not_joined_into_another_character() {

@@ -19,6 +19,9 @@ pub enum Unlistable {
     /// A list of it is something else.
     #[error("`{0}` is not a list of entries")]
     NoList(&'static str),
+    /// Kustomize reads field names in any case; we edit only the usual one.
+    #[error("`{0}` and the fields of its entries must be spelled in kustomize's usual case")]
+    Spelling(&'static str),
     /// The edit cannot be applied to the text.
     #[error("the list cannot be edited safely: {0}")]
     NotEditable(#[from] yaml::EditError),
@@ -69,7 +72,8 @@ pub fn listing<'g>(
 }
 
 /// Returns the text of a kustomization with files added to and removed from its lists. Existing entries keep their
-/// spelling. `resources:` goes with its last entry, unless nothing else is left: kustomize rejects an empty kustomization.
+/// spelling. `resources:` goes with its last entry, unless it has a comment or nothing else is left:
+/// kustomize rejects an empty kustomization.
 ///
 /// # Errors
 /// Returns why the list cannot be changed.
@@ -79,7 +83,14 @@ pub fn relist(
     add: &[RepoPath],
     remove: &[RepoPath],
 ) -> Result<String, Unlistable> {
-    edited(text, |fields| {
+    let mut is_unneeded = false;
+    let listed = edited(text, |fields| {
+        if fields
+            .keys()
+            .any(|key| key != RESOURCES && key.eq_ignore_ascii_case(RESOURCES))
+        {
+            return Err(Unlistable::Spelling(RESOURCES));
+        }
         let old: Vec<String> = match fields.get(RESOURCES) {
             None | Some(Value::Null) => Vec::new(),
             Some(list) => {
@@ -103,12 +114,29 @@ pub fn relist(
         // Kustomize takes an empty list of resources for a list, and one of bases for none.
         if entries != old || loses_bases {
             fields.insert(RESOURCES.to_owned(), json!(entries));
-            if entries.is_empty() && fields.iter().any(has_content) {
-                fields.remove(RESOURCES);
-            }
+            is_unneeded = entries.is_empty() && fields.iter().any(has_content);
         }
         Ok(())
+    })?;
+    if !is_unneeded {
+        return Ok(listed);
+    }
+    let shorter = edited(&listed, |fields| {
+        fields.remove(RESOURCES);
+        Ok(())
+    })?;
+    Ok(if comments(&shorter) == comments(&listed) {
+        shorter
+    } else {
+        listed
     })
+}
+
+/// Counts the lines that may have a comment.
+pub(super) fn comments(text: &str) -> usize {
+    text.lines()
+        .filter(|line| line.starts_with('#') || line.contains(" #"))
+        .count()
 }
 
 /// Whether a field alone keeps a kustomization from being empty.
@@ -282,6 +310,16 @@ mod tests {
         let none = relisted(&one, &[], &["live/app/b.yaml"]);
         let value = yaml::values(&none).unwrap().remove(0);
         assert_eq!(value, json!({"resources": []}), "{none}");
+    }
+
+    #[test]
+    fn an_emptied_list_with_a_comment_stays() {
+        let after = relisted(
+            "namespace: a\nresources: # in order\n- a.yaml\n",
+            &[],
+            &["live/app/a.yaml"],
+        );
+        assert_eq!(after, "namespace: a\nresources: [] # in order\n");
     }
 
     #[test]

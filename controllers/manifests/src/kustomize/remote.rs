@@ -18,14 +18,21 @@ pub(crate) struct Dependents(BTreeMap<Id, Unresolved>);
 struct Unresolved {
     references: BTreeSet<String>,
     vars: BTreeSet<String>,
+    /// The texts that name a renamed local object, before and after. The base may declare their fields references.
+    old_names: BTreeSet<String>,
+    new_names: BTreeSet<String>,
 }
 
 impl Dependents {
     /// Collects them from finished objects; `fields` are those in which vars are substituted.
     pub(crate) fn of(objects: &mut [Object], fields: &[FieldSpec]) -> Self {
+        let names = objects
+            .iter()
+            .filter_map(|it| Some((it.previous.first()?.name.clone(), it.id().name)));
+        let renames: BTreeMap<String, String> = names.filter(|(old, new)| old != new).collect();
         let unresolved = objects
             .iter_mut()
-            .map(|object| (object.id(), Unresolved::of(object, fields)));
+            .map(|object| (object.id(), Unresolved::of(object, fields, &renames)));
         Self(unresolved.collect())
     }
 
@@ -38,7 +45,9 @@ impl Dependents {
                 let mut new = after.references.difference(&before.references);
                 new.any(|new| new.contains(old))
             };
-            if gone.any(is_extended) {
+            let is_followed = !before.old_names.is_subset(&after.old_names)
+                && !after.new_names.is_subset(&before.new_names);
+            if is_followed || gone.any(is_extended) {
                 return Some("a reference with a longer form of its name");
             }
             (!before.vars.is_subset(&after.vars)).then_some("a $(VAR)")
@@ -47,7 +56,7 @@ impl Dependents {
 }
 
 impl Unresolved {
-    fn of(object: &mut Object, fields: &[FieldSpec]) -> Self {
+    fn of(object: &mut Object, fields: &[FieldSpec], renames: &BTreeMap<String, String>) -> Self {
         let mut found = Self::default();
         for field in fields {
             if field.is_for(object.type_of()) {
@@ -67,21 +76,25 @@ impl Unresolved {
             {
                 found.references.insert(written.clone());
             }
-            // The kubelet expands the name of an environment variable.
-            if let Some(name) = node.get("name").and_then(Node::as_str) {
-                found.vars.remove(name);
+            if let Some(text) = node.as_str().filter(|_| node.derived().is_none()) {
+                found
+                    .old_names
+                    .extend(renames.keys().find(|old| *old == text).cloned());
+                found
+                    .new_names
+                    .extend(renames.values().find(|new| *new == text).cloned());
             }
         });
         found
     }
 }
 
-/// Returns the upper-case names of the form `$(NAME)` in a string; the others are usually shell commands.
+/// Returns the names of the form `$(NAME)` in a string. Even that of an environment variable may be a var of the base.
 fn var_names(node: &Node) -> impl Iterator<Item = String> {
     let starts = node.as_str().unwrap_or_default().split("$(").skip(1);
     let names = starts.filter_map(|rest| Some(rest.split_once(')')?.0));
-    let is_upper = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
+    let is_name = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c);
     names
-        .filter(move |name| !name.is_empty() && name.chars().all(is_upper))
+        .filter(move |name| !name.is_empty() && name.chars().all(is_name))
         .map(str::to_owned)
 }

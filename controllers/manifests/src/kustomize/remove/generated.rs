@@ -11,6 +11,7 @@ use super::rewrite::Rewrite;
 use super::{Removed, refuse};
 use crate::kustomize::graph::{Graph, Reader, Resource};
 use crate::kustomize::object::{Home, Id};
+use crate::kustomize::register::Unlistable;
 use crate::kustomize::{Render, Rendered};
 
 /// Removes the entries of generated objects, and those input files in the folder that nothing else reads. The graph
@@ -40,7 +41,14 @@ pub fn generated(
             continue;
         }
         let text = rewrite.text(&reader.path)?;
-        match without(&text, CONFIG_MAPS, |_, entry| makes(entry, object.first())) {
+        let shorter = without(&text, CONFIG_MAPS, |_, entry| makes(entry, object.first()));
+        match shorter.and_then(|it| {
+            if it == text {
+                Err(Unlistable::Spelling(CONFIG_MAPS))
+            } else {
+                Ok(it)
+            }
+        }) {
             Ok(text) => {
                 rewrite.put(&reader.path, text.into_bytes())?;
                 gone.insert((&reader.path, entry));

@@ -48,10 +48,13 @@ pub(super) fn explain_made(
     }
     // A replacement or a var can copy a value of a Secret into any object.
     let has_secret = rendered.node.has_piece(&PieceSource::Secret);
+    // A remote base may fill in any var, and writing the live value would cut that link.
+    let has_remote_base = render.unrendered.remote_base().is_some();
     let hides_live = has_secret
+        || (has_remote_base && held.to_string().contains("$("))
         || rendered.node.has_piece(&PieceSource::Unknown)
         || has_substituted(ground.policy, &held, &live);
-    let fix = if hides_live {
+    let fix = if hides_live || has_remote_base {
         None
     } else {
         input_fix(object, &gaps, &supplies, fixes)?

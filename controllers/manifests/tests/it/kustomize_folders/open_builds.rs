@@ -117,3 +117,24 @@ fn credentials_in_the_address_of_a_remote_base_are_never_shown() {
         assert!(!shown.contains("swordfish"), "{shown}");
     }
 }
+
+#[test]
+fn what_a_remote_base_may_fill_in_is_neither_written_nor_shown() {
+    let root = "namespace: demo\nresources:\n- https://example.com/org/repo//base\n- web.yaml\nconfigMapGenerator:\n- name: gen\n";
+    let variable =
+        |value: &str| format!("        env:\n        - name: KEY\n          value: {value}\n");
+    let with = |value: &str| {
+        crate::support::Bed::new().with(super::ROOT, root).with(
+            "apps/web.yaml",
+            &format!("{}{}", super::WEB, variable(value)),
+        )
+    };
+    let live = |value: &str| format!("{}{}", super::web(1, "nginx:1.0"), variable(value));
+    for var in ["$(KEY)", "$(lower-case)"] {
+        with(var).refused(&live("swordfish"));
+        assert!(!super::shown(&mut with(var), &live("swordfish")).contains("swordfish"));
+    }
+    let built = super::built(&with("gen"));
+    let generated = built.iter().find(|it| it["kind"] == "ConfigMap").unwrap();
+    with("gen").refused(&live(generated["metadata"]["name"].as_str().unwrap()));
+}

@@ -180,3 +180,12 @@ fn origin_annotations_are_no_edit() {
     let live = config("a", "z").replace("data:\n  key", &format!("{origin}\n  key"));
     assert_eq!(bed.mirror(&live), ["-  key: x", "+  key: z"]);
 }
+
+#[test]
+fn deleting_a_generator_that_is_spelled_in_another_case_is_refused() {
+    let root = "namespace: demo\nconfigmapGenerator:\n- name: g\n  options: {disableNameSuffixHash: true}\n";
+    let outcome = crate::support::Bed::new()
+        .with(super::ROOT, root)
+        .apply(&[super::removal("g")]);
+    assert_eq!(outcome.refusals().count(), 1);
+}
