@@ -45,17 +45,18 @@ pub(super) fn choose_build<'a>(
         .filter(|it| it.has_namespace_of(folder, id) && it.affixes.strip(name).is_some())
         .collect();
     // The strongest evidence comes first. Evidence that no build has decides nothing.
-    let evidence: [&dyn Fn(&Candidate<'a>) -> bool; 5] = [
-        &|it| !it.affixes.prefix.is_empty() || !it.affixes.suffix.is_empty(),
-        &|it| it.adds_only(labels),
-        &|it| it.objects.iter().any(|other| mentions(&other.node, name)),
-        &|it| it.objects.iter().any(|other| is_same_app(other, labels)),
-        &|it| it.objects.is_empty(),
-    ];
-    for speaks_for in evidence {
-        if fitting.len() > 1 && fitting.iter().any(speaks_for) {
-            fitting.retain(speaks_for);
-        }
+    narrow(&mut fitting, |it| {
+        !it.affixes.prefix.is_empty() || !it.affixes.suffix.is_empty()
+    });
+    narrow(&mut fitting, |it| it.adds_only(labels));
+    let refers = |it: &Candidate<'_>| it.objects.iter().any(|other| mentions(other, name));
+    let has_app = |it: &Candidate<'_>| it.objects.iter().any(|other| is_same_app(other, labels));
+    // The object may have left one build empty while another uses it.
+    if fitting.iter().any(|it| it.objects.is_empty()) {
+        fitting.retain(|it| it.objects.is_empty() || refers(it) || has_app(it));
+    } else {
+        narrow(&mut fitting, refers);
+        narrow(&mut fitting, has_app);
     }
     match fitting.as_slice() {
         [only] => Some(only.root),
@@ -63,8 +64,15 @@ pub(super) fn choose_build<'a>(
     }
 }
 
+fn narrow(fitting: &mut Vec<Candidate<'_>>, speaks_for: impl Fn(&Candidate<'_>) -> bool) {
+    if fitting.iter().any(&speaks_for) {
+        fitting.retain(speaks_for);
+    }
+}
+
 impl Candidate<'_> {
-    /// Whether the build sets the object's namespace or, if it sets none, has objects there or no objects at all.
+    /// Whether the build sets the object's namespace or, if it sets none, has objects there. An empty one has only
+    /// the name of its directory to go by.
     fn has_namespace_of(&self, folder: AcceptedFolder<'_>, id: &ResourceId) -> bool {
         let Some(namespace) = &id.namespace else {
             return true;
@@ -78,7 +86,9 @@ impl Candidate<'_> {
                     .identify(other)
                     .is_some_and(|other| other.namespace == id.namespace)
         };
-        self.objects.is_empty() || self.objects.iter().any(is_there)
+        let mut directories = self.root.as_str().split('/');
+        let is_named = directories.any(|it| it == namespace.as_str() || it == id.name.as_str());
+        (self.objects.is_empty() && is_named) || self.objects.iter().any(is_there)
     }
 
     /// Whether the kustomization adds labels, and all of them are among these.
@@ -90,14 +100,18 @@ impl Candidate<'_> {
     }
 }
 
-/// Whether an object has a name or refers to it, in a field such as `name` or `secretName`.
-fn mentions(object: &Node, name: &str) -> bool {
-    object.any(&|node| {
-        let mut fields = node.fields().into_iter().flatten();
-        fields.any(|(key, value)| {
-            (key == "name" || key.ends_with("Name")) && value.as_str() == Some(name)
+/// Whether an object has a name or refers to it, in a field such as `secretName` or `configMapRef.name`.
+fn mentions(object: &Rendered, name: &str) -> bool {
+    let is_name = |node: Option<&Node>| node.and_then(Node::as_str) == Some(name);
+    object.id.name == name
+        || object.node.any(&|node| {
+            node.fields().into_iter().flatten().any(|(key, value)| {
+                let is_reference = key.ends_with("Ref")
+                    || matches!(key.as_str(), "configMap" | "secret" | "service");
+                (key.ends_with("Name") && is_name(Some(value)))
+                    || (is_reference && is_name(value.get("name")))
+            })
         })
-    })
 }
 
 fn is_same_app(other: &Rendered, labels: &Value) -> bool {

@@ -76,3 +76,24 @@ fn a_template_that_leads_out_of_the_fitting_build_is_refused() {
         assert_eq!(refusal.code, RefusalCode::AmbiguousLayout);
     }
 }
+
+#[test]
+fn weak_or_conflicting_evidence_chooses_no_build() {
+    let emptied = |settings: &str, other: (&str, &str)| {
+        builds(other, (settings, "")).with(
+            "apps/b/kustomization.yaml",
+            &format!("{settings}resources: []\n"),
+        )
+    };
+    let with_port = format!("{WEB}        ports:\n        - name: new\n");
+    for mut bed in [
+        emptied("", ("namespace: dev\n", WEB)),
+        emptied(DEMO, (DEMO, &reading(WEB, "new"))),
+        builds((DEMO, &bare("one", "x")), (DEMO, &with_port)),
+    ] {
+        assert_eq!(
+            bed.refused(&config("new", "x")).code,
+            RefusalCode::AmbiguousLayout
+        );
+    }
+}
