@@ -178,7 +178,11 @@ impl<'a> Author<'a> {
         let object = base.objects[self.at].written();
         let mut candidates = Vec::new();
         let is_merge = !only_appends(selected);
-        if self.own.is_none() && is_merge {
+        // Items come and go in our own patch, which is computed anew and so forgets what is undone.
+        let changes_items = selected
+            .iter()
+            .any(|delta| matches!(delta.difference, Difference::Items(..)));
+        if self.own.is_none() && !changes_items {
             candidates.extend(self.extend_existing(selected, cache)?);
         }
         let merge = merge_into(merge_identity(&self.id), object, selected).filter(|_| is_merge);

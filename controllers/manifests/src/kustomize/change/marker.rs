@@ -12,7 +12,10 @@ use crate::encoding;
 use crate::kustomize::FILE_NAMES;
 use crate::yaml::{self, FieldLines, FieldPath, Step};
 
-const MARKER: &str = " # GitOps Reverser removes this when it is no longer needed";
+pub(super) const MARKER: &str = " # GitOps Reverser removes this when it is no longer needed";
+
+/// The keys that identify the items of merged lists, the most specific first.
+pub(super) const IDENTITY: [&str; 4] = ["mountPath", "containerPort", "port", "name"];
 
 pub(super) fn is_kustomization(file: &RepoPath) -> bool {
     FILE_NAMES.contains(&file.file_name())
@@ -25,7 +28,9 @@ pub(super) fn path_of(written: &Written) -> Steps {
 /// Marks the overrides that an edit has added to a kustomization.
 pub(super) fn mark_entries(before: &[u8], after: &mut Vec<u8>) {
     update(before, after, |before, after| {
-        mark(before, after, new_overrides)
+        mark(before, after, |old, new| {
+            new_overrides(old, new, &marked_in(before))
+        })
     });
 }
 
@@ -136,7 +141,11 @@ fn update(before: &[u8], after: &mut Vec<u8>, mark: impl FnOnce(&str, &str) -> O
 }
 
 /// Appends the marker to the selected additions. One that shares its line with a parent or sibling gets none.
-fn mark(before: &str, after: &str, select: fn(&Value, &Value) -> Vec<Steps>) -> Option<String> {
+fn mark(
+    before: &str,
+    after: &str,
+    select: impl Fn(&Value, &Value) -> Vec<Steps>,
+) -> Option<String> {
     let new = documents(after);
     let mut paths = select(&documents(before), &new);
     let own = marked_in(after);
@@ -221,10 +230,7 @@ fn additions(old: &Value, new: &Value) -> Vec<Steps> {
 fn counterpart<'v>(old: &'v Value, step: &Step, value: &Value) -> Option<&'v Value> {
     let name = |item: &Value| match item {
         Value::String(literal) => Some(Value::from(literal.split('=').next())),
-        _ => ["mountPath", "containerPort", "port", "name"]
-            .iter()
-            .find_map(|key| item.get(key))
-            .cloned(),
+        _ => IDENTITY.iter().find_map(|key| item.get(key)).cloned(),
     };
     let in_place = at(old, std::slice::from_ref(step));
     match (step, name(value)) {
@@ -240,7 +246,7 @@ fn counterpart<'v>(old: &'v Value, step: &Step, value: &Value) -> Option<&'v Val
 }
 
 /// Returns what is new in a kustomization and overrides a base.
-fn new_overrides(old: &Value, new: &Value) -> Vec<Steps> {
+fn new_overrides(old: &Value, new: &Value, own: &[Steps]) -> Vec<Steps> {
     let mut found = Vec::new();
     for list in ["images", "replicas", "configMapGenerator"] {
         for (item, entry) in children(&new[0][list]) {
@@ -253,7 +259,10 @@ fn new_overrides(old: &Value, new: &Value) -> Vec<Steps> {
                 continue;
             };
             // A person's pin stays theirs when it turns from a tag into a digest or back.
-            let is_pin = before.get("newTag").or(before.get("digest")).is_some();
+            let is_pin = ["newTag", "digest"].iter().any(|key| {
+                let field = [&path[..], &[Step::Key((*key).to_owned())]].concat();
+                before.get(key).is_some() && !own.contains(&field)
+            });
             let mut added = additions(before, entry);
             added.retain(|rest| !is_pin || *rest == [Step::Key("newName".to_owned())]);
             found.extend(added.into_iter().map(|rest| [path.clone(), rest].concat()));

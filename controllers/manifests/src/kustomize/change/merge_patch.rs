@@ -1,7 +1,8 @@
 //! The content of an authored patch as a strategic merge.
 //!
-//! Kustomize puts a patch's list items before the others. To keep the order of a list, the patch also names the items
-//! that must stay in front.
+//! Kustomize puts a patch's list items before the others. To keep the order of containers, the patch also names those
+//! that must stay in front. If the base drops one of them, the API server rejects what is left of it. In other lists such
+//! a name would silently bring back an empty item.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,6 @@ use serde_json::{Map, Value, json};
 
 use super::delta::{Delta, Difference, Item};
 use super::source::below;
-use crate::kustomize::env;
 use crate::kustomize::merge::merge_keys;
 use crate::kustomize::node::Node;
 use crate::yaml::Step;
@@ -38,6 +38,7 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>])
             }
         };
     }
+    lists.retain(|way| !is_env(way));
     for way in lists {
         let nodes = below(object, way)?.items()?;
         let changed = deltas.iter().find_map(|delta| match &delta.difference {
@@ -50,7 +51,10 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>])
             keys: keys_of(object, way)?,
             wanted,
         };
-        list.keep_order(slot(&mut patch, object, way)?.as_array_mut()?, is_env(way))?;
+        list.keep_order(
+            slot(&mut patch, object, way)?.as_array_mut()?,
+            is_containers(way),
+        )?;
     }
     Some(patch)
 }
@@ -64,6 +68,10 @@ pub(super) fn only_appends(deltas: &[&Delta<'_>]) -> bool {
         }
         _ => false,
     })
+}
+
+fn is_containers(way: &[Step]) -> bool {
+    matches!(way, [.., Step::Key(key)] if key == "containers" || key == "initContainers")
 }
 
 fn is_env(way: &[Step]) -> bool {
@@ -160,8 +168,8 @@ struct List<'l> {
 }
 
 impl List<'_> {
-    /// Sorts the patch's items, and adds those that must stay in front of them.
-    fn keep_order(&self, patch: &mut Vec<Value>, is_env: bool) -> Option<()> {
+    /// Sorts the patch's items, and adds those that must stay in front of them if it may.
+    fn keep_order(&self, patch: &mut Vec<Value>, may_add: bool) -> Option<()> {
         let mut identities = Vec::new();
         let mut in_patch = Vec::new();
         for item in &self.wanted {
@@ -172,14 +180,11 @@ impl List<'_> {
             in_patch.push(patch.iter().find(|it| has_identity(it, &identity)));
             identities.push(identity);
         }
-        let needed = if is_env {
-            self.referred_to(&in_patch, &identities)
-        } else {
+        let needed = if may_add {
             self.in_front(&in_patch)
+        } else {
+            BTreeSet::new()
         };
-        if is_env && needed.is_empty() {
-            return Some(());
-        }
         let mut sorted: Vec<Value> = Vec::new();
         for (at, (item, identity)) in in_patch.into_iter().zip(identities).enumerate() {
             sorted.extend(
@@ -201,29 +206,5 @@ impl List<'_> {
         (0..self.wanted.len())
             .rfind(is_placed)
             .map_or_else(BTreeSet::new, |last| (0..=last).collect())
-    }
-
-    /// Returns the earlier variables that those of the patch refer to, directly or not.
-    fn referred_to(
-        &self,
-        in_patch: &[Option<&Value>],
-        identities: &[Map<String, Value>],
-    ) -> BTreeSet<usize> {
-        let mut needed = BTreeSet::new();
-        for (at, item) in self.wanted.iter().enumerate().rev() {
-            let variable = match (in_patch[at], item) {
-                (Some(variable), _) => variable.clone(),
-                (None, Item::Kept(old)) if needed.contains(&at) => self.nodes[*old].to_value(),
-                (None, _) => continue,
-            };
-            for name in env::references(&variable) {
-                needed.extend(
-                    identities[..at]
-                        .iter()
-                        .position(|it| it.get("name").is_some_and(|it| it == name)),
-                );
-            }
-        }
-        needed
     }
 }

@@ -8,12 +8,13 @@ use serde_json::{Map, Value};
 
 use super::author::Files;
 use super::delta::Steps;
-use super::marker::{self, at, children};
+use super::marker::{self, IDENTITY, at, children};
 use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
 use super::{Changed, DesiredChange, in_place, position, text};
 use crate::encoding;
 use crate::kustomize::load::Loader;
 use crate::kustomize::overlay::Overlay;
+use crate::kustomize::register::comments;
 use crate::kustomize::{BuildError, Cache, Render, build_with};
 use crate::yaml::Step;
 
@@ -73,19 +74,25 @@ fn candidates(file: &RepoPath, before: &[u8], after: &[u8]) -> Vec<Vec<Steps>> {
         return Vec::new();
     }
     marked.sort();
+    let was_marked = marker::marked(file, &before);
     let (old, new) = (
         marker::expanded(file, &before),
         marker::expanded(file, &after),
     );
     let mut chains = Vec::new();
     for own in marked.into_iter().rev() {
-        let (Some(old), Some(new)) = (at(&old, &own), at(&new, &own)) else {
+        let Some(value) = at(&new, &own) else {
+            continue;
+        };
+        // A new key of an entry may replace another of ours, as a tag does a digest.
+        let replaces = own.len() == 4 && was_marked.iter().any(|it| it.starts_with(&own[..3]));
+        let Some(old) = at(&old, &own).or(replaces.then_some(&Value::Null)) else {
             continue;
         };
         let mut paths = Vec::new();
-        changes(old, new, &mut own.clone(), &mut paths);
+        changes(old, value, &mut own.clone(), &mut paths);
         // An item that only names something keeps the order for another one.
-        if paths.is_empty() && !is_placeholder(new) {
+        if paths.is_empty() && !is_scaffolding(value, own.last()) {
             continue;
         }
         let inner = paths.into_iter().rev().filter(|path| *path != own);
@@ -135,8 +142,24 @@ fn emptied(file: &RepoPath, before: &[u8], after: &[u8]) -> Vec<Vec<Steps>> {
     paths.into_iter().map(chain).collect()
 }
 
-fn is_placeholder(value: &Value) -> bool {
-    matches!(children(value)[..], [(Step::Key(_), only)] if children(only).is_empty())
+/// Whether a value is overridden as a whole: a scalar, or a list without a merge key.
+fn is_atomic(value: &Value) -> bool {
+    let has_identity = |item: &Value| IDENTITY.iter().any(|key| item.get(key).is_some());
+    match value {
+        Value::Object(_) => false,
+        Value::Array(items) => !items.iter().all(has_identity),
+        _ => true,
+    }
+}
+
+/// Whether a value at a step sets nothing: it only has keys and names that lead to where values were.
+fn is_scaffolding(value: &Value, step: Option<&Step>) -> bool {
+    let is_item = matches!(step, Some(Step::Item(_)));
+    !is_atomic(value)
+        && children(value).iter().all(|(step, child)| {
+            matches!(step, Step::Key(key) if is_item && IDENTITY.contains(&key.as_str()))
+                || is_scaffolding(child, Some(step))
+        })
 }
 
 /// Collects the paths of the values that changed, and of those that lost a part.
@@ -144,7 +167,10 @@ fn changes(old: &Value, new: &Value, path: &mut Steps, found: &mut Vec<Steps>) {
     if old == new {
         return;
     }
-    let below = children(new);
+    // The literals of a generator are overridden one by one.
+    let is_whole =
+        is_atomic(new) && !matches!(&path[..], [_, _, _, Step::Key(key)] if key == "literals");
+    let below = if is_whole { Vec::new() } else { children(new) };
     if below.is_empty() || below.len() < children(old).len() {
         found.push(path.clone());
     }
@@ -156,34 +182,43 @@ fn changes(old: &Value, new: &Value, path: &mut Steps, found: &mut Vec<Steps>) {
     }
 }
 
-/// Returns the file without a value. A list of a kustomization goes with its last entry.
+/// Returns the file without a value, unless that holds other values or a person's comment. A list of a kustomization goes
+/// with its last entry.
 fn without(file: &RepoPath, content: &[u8], path: &[Step]) -> Option<Vec<u8>> {
-    let all = marker::expanded(file, &encoding::decode(content)?);
-    at(&all, path)?;
-    let is_last_entry = path.len() == 3
-        && marker::is_kustomization(file)
-        && children(at(&all, &path[..2])?).len() == 1;
-    let [Step::Item(document), way @ ..] = (if is_last_entry { &path[..2] } else { path }) else {
+    let before = encoding::decode(content)?;
+    let all = marker::expanded(file, &before);
+    let value = at(&all, path)?;
+    let is_entry = path.len() == 3 && marker::is_kustomization(file);
+    if !is_entry && !is_atomic(value) && !is_scaffolding(value, path.last()) {
         return None;
-    };
-    let written = Written {
-        document: *document,
-        way: way.to_vec(),
-        part: Part::Whole,
-    };
-    let target = Target {
-        file: file.clone(),
-        place: FileLocation::Value(written),
-    };
-    text::edited(
-        file,
-        content,
-        &[&Edit {
-            target,
-            says: DesiredValue::Nothing,
-        }],
-    )
-    .ok()
+    }
+    let is_last_entry = is_entry && children(at(&all, &path[..2])?).len() == 1;
+    let comments_in = |text: &str| comments(&text.replace(marker::MARKER, ""));
+    let mut paths = is_last_entry.then(|| &path[..2]).into_iter().chain([path]);
+    paths.find_map(|path| {
+        let [Step::Item(document), way @ ..] = path else {
+            return None;
+        };
+        let written = Written {
+            document: *document,
+            way: way.to_vec(),
+            part: Part::Whole,
+        };
+        let target = Target {
+            file: file.clone(),
+            place: FileLocation::Value(written),
+        };
+        let after = text::edited(
+            file,
+            content,
+            &[&Edit {
+                target,
+                says: DesiredValue::Nothing,
+            }],
+        )
+        .ok()?;
+        (comments_in(&encoding::decode(&after)?) == comments_in(&before)).then_some(after)
+    })
 }
 
 /// What a build has to give.

@@ -35,7 +35,6 @@ fn a_variable_is_patched_by_name_and_survives_a_new_one_in_the_base() {
         ("A=a B=b C=new", "C=new N=n A=a B=b"),
         ("A=a B=b C=c D=d", "D=d N=n A=a B=b C=c"),
         ("A=a C=c", "N=n A=a C=c"),
-        ("A=a B=b C=$(B)", "B=b C=$(B) N=n A=a"),
     ] {
         let start = overlay("A=a B=b C=c");
         let mut bed = start.clone();
@@ -60,4 +59,30 @@ fn the_order_of_variables_is_written_only_if_a_reference_depends_on_it() {
     assert_eq!(bed.mirror(&deployment("C=c A=a B=$(A)")), [""; 0]);
     bed.mirror(&deployment("B=$(A) A=a C=c"));
     assert_eq!(bed.text("apps/web.yaml"), deployment("B=$(A) A=a C=c"));
+}
+
+#[test]
+fn a_variable_that_must_stay_behind_another_is_patched_by_operations() {
+    let mut bed = overlay("A=a B=b");
+    bed.mirror(&deployment("A=a B=$(A)"));
+    assert!(
+        bed.find("apps/deployment-web-ops.yaml").is_some(),
+        "{:?}",
+        bed.paths()
+    );
+}
+
+#[test]
+fn an_added_or_removed_variable_is_undone_beside_a_persons_patch() {
+    let patch =
+        "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: demo\n";
+    let start = overlay("A=a B=b")
+        .with(ROOT, "resources:\n- ../base\npatches:\n- path: p.yaml\n")
+        .with("apps/p.yaml", patch);
+    for trial in ["A=a B=b C=c", "A=a", "A=a B=other"] {
+        let mut bed = start.clone();
+        bed.mirror(&deployment(trial));
+        bed.mirror(&deployment("A=a B=b"));
+        assert_eq!(changed_lines(&start, &bed), [""; 0], "{trial}");
+    }
 }

@@ -89,10 +89,9 @@ fn an_entry_without_its_marker_is_the_persons() {
 #[test]
 fn a_tag_that_we_add_to_a_persons_entry_goes() {
     let start = overlay(WEB, "images:\n- name: nginx\n  newName: mirror/nginx\n");
-    assert_restored(
-        &start,
-        &[web(1, "mirror/nginx:1.1"), web(1, "mirror/nginx:1.0")],
-    );
+    for trial in ["mirror/nginx:1.1", "mirror/nginx@sha256:aa"] {
+        assert_restored(&start, &[web(1, trial), web(1, "mirror/nginx:1.0")]);
+    }
 }
 
 #[test]
@@ -137,4 +136,35 @@ fn our_merging_generator_goes() {
     let mut start = overlay(WEB, "").with("base/kustomization.yaml", base);
     start.policy.kustomize.patches = PatchMode::Author;
     assert_restored(&start, &[config("a", "other"), config("a", "x")]);
+}
+
+#[test]
+fn a_persons_comment_keeps_what_it_stands_on() {
+    let states = [web(1, "nginx:1.1"), web(1, "nginx:1.0")];
+    assert_restored(&overlay(WEB, "images: [] # filled by CI\n"), &states);
+
+    let mut bed = overlay(WEB, "");
+    bed.mirror(&states[0]);
+    let automated = bed.text(ROOT).replace("\"1.1\"", "\"1.1\" # policy");
+    bed.put(ROOT, &automated);
+    bed.mirror(&states[1]);
+    assert_eq!(bed.text(ROOT), automated.replace("1.1", "1.0"));
+}
+
+#[test]
+fn a_persons_pin_below_our_key_stays() {
+    let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n";
+    let mut bed = overlay(WEB, "patches:\n- path: p.yaml\n").with("apps/p.yaml", patch);
+    bed.policy.kustomize.patches = PatchMode::Author;
+    bed.mirror(&format!(
+        "{}        workingDir: /tmp\n",
+        web(1, "nginx:1.0")
+    ));
+    let pinned = format!("{}  replicas: 1\n", bed.text("apps/p.yaml"));
+    bed.put("apps/p.yaml", &pinned);
+    bed.mirror(&web(1, "nginx:1.0"));
+    assert_eq!(
+        bed.text("apps/p.yaml"),
+        format!("{patch}spec:{MARKER}\n  replicas: 1\n")
+    );
 }
