@@ -121,6 +121,12 @@ impl<'a> AcceptedFolder<'a> {
         self.0.holds_unnamed(path)
     }
 
+    /// Returns a kustomization outside of the folder that reads a file of a plain directory as a patch or transformer.
+    pub(crate) fn outside_reader(&self, path: &RepoPath) -> Option<&'a RepoPath> {
+        let reader = self.0.builds.inputs.reader(path, &self.0.path);
+        reader.filter(|_| self.0.builds.part(path) == Part::Alone)
+    }
+
     /// Whether a generator reads the bytes of a file.
     pub(crate) fn is_generator_input(&self, path: &RepoPath) -> bool {
         let graph = self.graph();

@@ -9,6 +9,7 @@ use super::document::{Join, Joining};
 use super::inputs::RepositoryInputs;
 use super::position::Position;
 use super::role::Part;
+use crate::kustomize::register::governing;
 use crate::kustomize::{self, BuildError, Cache, Graph, Render, Rendered, Resource};
 
 /// The builds of a folder: one for each kustomization in it that no other one in it reads.
@@ -98,7 +99,9 @@ impl Builds {
             }
         }
         let mut parts = parts(&self.graph);
-        for path in self.inputs.below(folder) {
+        // In a plain directory an applier takes every file for a manifest, whatever else reads it.
+        let is_governed = |path: &&RepoPath| governing(&self.graph, path, folder).is_some();
+        for path in self.inputs.below(folder).filter(is_governed) {
             parts.entry(path.clone()).or_insert(Part::Input);
         }
         changed |= parts != self.parts || issues != self.issues;

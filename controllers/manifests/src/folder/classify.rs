@@ -26,7 +26,10 @@ impl Folder {
             let is_values = file.may_be_values && self.values_files.contains_key(path);
             // What a kustomization lists it needs, so what kustomize says of it counts: nobody can hide such a file.
             let is_told = file.part == Part::Built && self.builds.blames(path);
-            if !is_values && file.part != Part::Input && !is_told && !self.is_stray(path) {
+            let is_input = file.part == Part::Input
+                || (file.documents.is_empty()
+                    && self.builds.inputs.reader(path, &self.path).is_some());
+            if !is_values && !is_input && !is_told && !self.is_stray(path) {
                 issues.extend_from_slice(&file.issues);
             }
         }

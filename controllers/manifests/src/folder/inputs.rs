@@ -1,16 +1,15 @@
-//! Finds the files that the repository's kustomizations read as something other than manifests: patches, generator
-//! inputs, transformers, replacements, configurations and Helm values.
+//! Finds the files that the repository's kustomizations read as patches or as the configuration of a transformer.
 //!
 //! A patch looks like a manifest, and the kustomization that shows the difference can be anywhere in the repository.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{FileChange, FileEntry, FileTree, Files, FolderPath, ReadError, RepoPath};
 
 use super::builds::parts;
 use super::role::{Part, is_kustomization};
-use crate::kustomize::{Cache, graph_with};
+use crate::kustomize::{Cache, Graph, graph_with};
 
 /// The inputs of all kustomizations of a commit. A file that any of them lists as a resource is not among them.
 #[derive(Debug, Clone, Default)]
@@ -18,7 +17,8 @@ pub(super) struct RepositoryInputs {
     /// The commit that was last seen.
     files: Option<Files>,
     has_kustomizations: bool,
-    inputs: Arc<BTreeSet<RepoPath>>,
+    /// The kustomizations that read each input.
+    inputs: Arc<BTreeMap<RepoPath, BTreeSet<RepoPath>>>,
 }
 
 impl RepositoryInputs {
@@ -36,9 +36,7 @@ impl RepositoryInputs {
             cache.retain(|path| tree.files.get(path).is_some());
             let graph = graph_with(tree, &FolderPath::root(), cache)?;
             self.has_kustomizations = graph.folders().next().is_some();
-            let parts = parts(&graph).into_iter();
-            let inputs = parts.filter_map(|(path, part)| (part == Part::Input).then_some(path));
-            self.inputs = Arc::new(inputs.collect());
+            self.inputs = Arc::new(inputs(&graph));
         }
         self.files = Some(tree.files.clone());
         Ok(())
@@ -48,13 +46,42 @@ impl RepositoryInputs {
         let is_file = |entry: Option<&FileEntry>| matches!(entry, Some(FileEntry::Regular { .. }));
         is_kustomization(path.file_name())
             // A transformer can name further files.
-            || self.inputs.contains(path)
+            || self.inputs.contains_key(path)
             // Only entries that lead to a file count.
             || (self.has_kustomizations && is_file(entry.as_ref()) != is_file(before.get(path)))
     }
 
-    /// Returns the inputs in a folder.
+    /// Returns the files of a folder that are inputs of a kustomization outside of it.
     pub(super) fn below(&self, folder: &FolderPath) -> impl Iterator<Item = &RepoPath> {
-        self.inputs.iter().filter(|path| folder.contains(path))
+        let paths = self.inputs.keys();
+        paths.filter(|path| folder.contains(path) && self.reader(path, folder).is_some())
     }
+
+    /// Returns a kustomization outside of a folder that has a file as an input. Those inside are either the folder's
+    /// own builds or ignored.
+    pub(super) fn reader(&self, path: &RepoPath, folder: &FolderPath) -> Option<&RepoPath> {
+        self.inputs
+            .get(path)?
+            .iter()
+            .find(|it| !folder.contains(it))
+    }
+}
+
+/// Returns the kustomizations that read each input. A generator's file is none: it may well be a manifest too.
+fn inputs(graph: &Graph) -> BTreeMap<RepoPath, BTreeSet<RepoPath>> {
+    let parts = parts(graph);
+    let mut inputs: BTreeMap<RepoPath, BTreeSet<RepoPath>> = BTreeMap::new();
+    for reader in graph.folders().filter_map(|folder| graph.get(folder)) {
+        let files = reader
+            .patch_files()
+            .chain(&reader.unread)
+            .chain(&reader.settings);
+        for path in files.filter(|path| parts.get(*path) == Some(&Part::Input)) {
+            inputs
+                .entry(path.clone())
+                .or_default()
+                .insert(reader.path.clone());
+        }
+    }
+    inputs
 }

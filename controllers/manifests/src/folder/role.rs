@@ -35,7 +35,7 @@ pub(crate) enum Part {
     Alone,
     /// A resource: its documents represent the objects rendered from them.
     Built,
-    /// A patch or another input that is no manifest, of any build of the repository. It is not mirrored.
+    /// A patch or another input that is no manifest. It is not mirrored.
     Input,
 }
 

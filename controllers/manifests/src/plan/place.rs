@@ -115,6 +115,10 @@ impl Planner<'_, '_> {
             let refusal = refuse::inside_chart(id, &placed.path, &chart.parent());
             return Some(Decision::refused(refusal));
         }
+        if let Some(reader) = self.folder.outside_reader(&placed.path) {
+            let refusal = refuse::foreign_patch(id, &placed.path, reader);
+            return Some(Decision::refused(refusal));
+        }
         if let Some(shadow) = self.folder.shadow(&placed.path) {
             let refusal = refuse::shadowed(id, &placed.path, &shadow);
             return Some(Decision::refused(refusal));

@@ -160,10 +160,8 @@ impl<'a, 's> Planner<'a, 's> {
             if self.matches_its_template(id, object)? {
                 return Ok(Some(Decision::NoChange));
             }
-            if let Some(document) = document.filter(|it| folder.is_chart_template(&it.path)) {
-                return Ok(Some(Decision::refused(refuse::chart_template(
-                    id, document,
-                ))));
+            if let Some(refusal) = document.and_then(|it| refuse::read_only(folder, id, it)) {
+                return Ok(Some(Decision::refused(refusal)));
             }
             if let (None, [made, ..]) = (document, folder.made(id)) {
                 return self.match_base(id, made, object).map(Some);
@@ -222,8 +220,8 @@ impl<'a, 's> Planner<'a, 's> {
         if yaml::same(held, &value) {
             return Ok(Decision::NoChange);
         }
-        if self.folder.is_chart_template(&document.path) {
-            return Ok(Decision::refused(refuse::chart_template(id, document)));
+        if let Some(refusal) = refuse::read_only(self.folder, id, document) {
+            return Ok(Decision::refused(refusal));
         }
         if let Some(divergence) = divergences(held, &value).first() {
             let line = open.line_of(document, &divergence.field);
@@ -307,8 +305,8 @@ impl<'a, 's> Planner<'a, 's> {
             self.built_removals.insert(id.clone());
             return Decision::Removed { path };
         };
-        if folder.is_chart_template(&path) {
-            return Decision::refused(refuse::chart_template(id, document));
+        if let Some(refusal) = refuse::read_only(folder, id, document) {
+            return Decision::refused(refusal);
         }
         if document.encrypted && self.is_mixed(&path) {
             // Plain documents would stay behind in a file for encrypted ones.

@@ -8,7 +8,7 @@ use model::{
 };
 
 use crate::fidelity::Divergence;
-use crate::folder::{Document, Shadow, most};
+use crate::folder::{AcceptedFolder, Document, Shadow, most};
 use crate::kustomize::Affixes;
 use crate::kustomize::register::{RESOURCES, Unlistable};
 use crate::yaml::{EditError, FieldPath};
@@ -563,8 +563,33 @@ pub(crate) fn inside_chart(id: &ResourceId, path: &RepoPath, chart: &FolderPath)
     of_object(id, of_build(IssueKind::HelmChart, path, message, remedy))
 }
 
+/// Refuses to change a document that is a chart's template or another build's patch.
+pub(crate) fn read_only(
+    folder: AcceptedFolder<'_>,
+    id: &ResourceId,
+    document: &Document,
+) -> Option<Refusal> {
+    if folder.is_chart_template(&document.path) {
+        return Some(chart_template(id, document));
+    }
+    let reader = folder.outside_reader(&document.path)?;
+    Some(Refusal {
+        at: Some(at_document(document)),
+        ..foreign_patch(id, &document.path, reader)
+    })
+}
+
+/// The object's file is also a patch or transformer of a build outside of the folder.
+pub(crate) fn foreign_patch(id: &ResourceId, path: &RepoPath, reader: &RepoPath) -> Refusal {
+    let message = format!(
+        "another build, {reader}, reads {path} as a patch or transformer, so the file is not changed"
+    );
+    let remedy = "move the patch out of the target's folder, or give that build its own copy";
+    of_object(id, of_build(IssueKind::WriteFanIn, path, message, remedy))
+}
+
 /// The object's document is a template of a Helm chart.
-pub(crate) fn chart_template(id: &ResourceId, document: &Document) -> Refusal {
+fn chart_template(id: &ResourceId, document: &Document) -> Refusal {
     Refusal {
         issue: Some(IssueKind::HelmChart),
         message: format!("{id} comes from a template of a Helm chart, which is never written"),

@@ -10,19 +10,50 @@ const PROD: &str = "prod/kustomization.yaml";
 const INPUT: &str = "apps/input.yaml";
 const PATCHED: &str = "patches: [{path: ../apps/input.yaml}]\n";
 
+fn governed() -> Bed {
+    Bed::new().with("apps/kustomization.yaml", "resources: []\n")
+}
+
+#[test]
+fn a_manifest_stays_one_if_a_generator_or_an_ignored_kustomization_reads_it() {
+    let bed = Bed::new().with(INPUT, &config("a", "x"));
+    let generator = "configMapGenerator: [{name: g, files: [../apps/input.yaml]}]\n";
+    for mut bed in [
+        bed.clone().with(PROD, generator),
+        bed.clone().with(PROD, "crds: [../apps/input.yaml]\n"),
+        bed.with("apps/.gittargetignore", "old/\n").with(
+            "apps/old/kustomization.yaml",
+            "patches: [{path: ../input.yaml}]\n",
+        ),
+    ] {
+        assert_eq!(bed.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
+    }
+}
+
+#[test]
+fn a_patch_in_a_plain_directory_refuses_changes_and_names_its_reader() {
+    let mut bed = Bed::new()
+        .with(PROD, PATCHED)
+        .with(INPUT, &config("a", "x"));
+    for intent in [bed.upsert(&config("a", "z")), removal("a")] {
+        let outcome = bed.apply(&[intent]);
+        assert!(outcome.is_empty());
+        assert!(outcome.refusals().any(|it| it.message.contains(PROD)));
+    }
+    assert!(!bed.mirror(&config("b", "x")).is_empty());
+}
+
 #[test]
 fn an_input_of_another_build_is_not_edited_removed_or_a_duplicate() {
     for entry in [
         PATCHED,
         "patchesStrategicMerge: [../apps/input.yaml]\n",
-        "configMapGenerator: [{name: g, files: [../apps/input.yaml]}]\n",
         "transformers: [../apps/input.yaml]\n",
         "configurations: [../apps/input.yaml]\n",
         "replacements: [{path: ../apps/input.yaml}]\n",
-        "helmCharts: [{name: c, valuesFile: ../apps/input.yaml}]\n",
     ] {
         let input = config("a", "prod");
-        let mut bed = Bed::new().with(PROD, entry).with(INPUT, &input);
+        let mut bed = governed().with(PROD, entry).with(INPUT, &input);
         bed.policy.prune = PruneMode::Always;
         let sweep = bed.sweep(TypeId::new("", "configmaps"), &[], Vec::new());
         assert!(bed.apply(&[sweep, removal("a")]).is_empty(), "{entry}");
@@ -34,7 +65,7 @@ fn an_input_of_another_build_is_not_edited_removed_or_a_duplicate() {
 
 #[test]
 fn a_kept_index_follows_the_kustomizations_outside_of_its_folder() {
-    let mut bed = Bed::new().with(INPUT, &config("a", "x"));
+    let mut bed = governed().with(INPUT, &config("a", "x"));
     let mut folder = Folder::new(bed.policy.folder.clone());
     let mut documents = |bed: &Bed| {
         let tree = bed.files.tree();
