@@ -42,6 +42,11 @@ const APPLIERS: [&str; 3] = [
     "argocd-controller",
 ];
 
+/// The field manager of `kubectl apply`.
+const CLIENT_SIDE_APPLY: &str = "kubectl-client-side-apply";
+/// Metadata that shows a manifest to be a copy of a live object, with whatever controllers had added.
+const SERVER_FIELDS: [&str; 3] = ["uid", "resourceVersion", "creationTimestamp"];
+
 /// Returns the finalizers that a user set, in the object's order.
 pub(super) fn set_by_users(metadata: &Map<String, Value>) -> Vec<String> {
     let Some(names) = metadata.get("finalizers").and_then(Value::as_array) else {
@@ -50,11 +55,15 @@ pub(super) fn set_by_users(metadata: &Map<String, Value>) -> Vec<String> {
     // No API server has stored it, so no controller has seen it.
     let is_manifest = !metadata.contains_key("uid") && entries(metadata).next().is_none();
     let applied = last_applied(metadata);
+    let is_copy = SERVER_FIELDS.iter().any(|it| !applied[it].is_null());
+    let listed = applied["finalizers"].as_array().filter(|_| !is_copy);
     let is_users = |name: &&str| {
+        let owners = || entries(metadata).filter(|entry| owns(entry, name));
+        let is_shown = listed.is_some_and(|listed| listed.iter().any(|it| it == name))
+            || owners().any(|entry| !(is_copy && entry["manager"] == CLIENT_SIDE_APPLY));
         is_manifest
             || name.split('/').next() == Some(ARGO_CD_CASCADE)
-            || applied.iter().any(|applied| applied == name)
-            || entries(metadata).any(|entry| is_user_tool(entry) && owns(entry, name))
+            || (is_shown && owners().all(is_user_tool))
     };
     names
         .iter()
@@ -65,13 +74,13 @@ pub(super) fn set_by_users(metadata: &Map<String, Value>) -> Vec<String> {
         .collect()
 }
 
-/// Returns the finalizers of the manifest that was last applied client-side.
-fn last_applied(metadata: &Map<String, Value>) -> Vec<Value> {
+/// Returns the metadata of the manifest that was last applied client-side.
+fn last_applied(metadata: &Map<String, Value>) -> Value {
     let read = || {
         let annotations = metadata.get("annotations")?;
         let text = annotations["kubectl.kubernetes.io/last-applied-configuration"].as_str()?;
         let manifest: Value = serde_json::from_str(text).ok()?;
-        manifest["metadata"]["finalizers"].as_array().cloned()
+        manifest.get("metadata").cloned()
     };
     read().unwrap_or_default()
 }
@@ -118,6 +127,32 @@ mod tests {
             ]);
             let metadata = json!({"uid": "u", "managedFields": entries});
             assert_eq!(is_users(name, metadata), expected, "{name} {manager}");
+        }
+    }
+
+    #[test]
+    fn applying_a_copy_of_a_live_object_does_not_make_its_finalizers_a_users() {
+        let fields = json!({"f:metadata": {"f:finalizers": {"v:\"a.b/c\"": {}}}});
+        for (mut applied, managers, expected) in [
+            (json!({}), &["operator"][..], false),
+            (json!({}), &["kubectl", "operator"], false),
+            (json!({"uid": "u"}), &[], false),
+            (json!({"resourceVersion": "1"}), &[CLIENT_SIDE_APPLY], false),
+            (json!({"creationTimestamp": "t"}), &[], false),
+            (json!({"creationTimestamp": null}), &[], true),
+            (json!({"uid": "u"}), &["kubectl-edit"], true),
+        ] {
+            applied["finalizers"] = json!(["a.b/c"]);
+            let text = json!({"metadata": applied}).to_string();
+            let entries = managers
+                .iter()
+                .map(|it| json!({"manager": it, "fieldsV1": fields}));
+            let metadata = json!({
+                "uid": "u",
+                "annotations": {"kubectl.kubernetes.io/last-applied-configuration": text},
+                "managedFields": entries.collect::<Value>(),
+            });
+            assert_eq!(is_users("a.b/c", metadata), expected, "{text} {managers:?}");
         }
     }
 
