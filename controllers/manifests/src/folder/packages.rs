@@ -1,6 +1,6 @@
 //! Recognizes Helm charts and Jsonnet, whose objects have no documents to edit.
 //!
-//! Both are found whether or not their files are ignored, because ignoring `Chart.yaml` does not stop an applier from
+//! A chart is found whether or not its files are ignored, because ignoring `Chart.yaml` does not stop an applier from
 //! running Helm. Only ignoring a whole subdirectory takes one out of the folder.
 
 use std::collections::BTreeSet;
@@ -17,13 +17,15 @@ use super::role::Part;
 use crate::yaml;
 
 const CHART_FILE: &str = "Chart.yaml";
+/// The subdirectories of a chart from which Helm takes objects.
+const CHART_DIRECTORIES: [&str; 3] = ["templates", "charts", "crds"];
 
 /// The charts and Jsonnet files that concern a folder.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Packages {
     /// The `Chart.yaml` files in the folder.
     charts: BTreeSet<RepoPath>,
-    /// The nearest `Chart.yaml` above the folder.
+    /// The nearest `Chart.yaml` above the folder whose chart takes objects from it.
     enclosing: Option<RepoPath>,
     jsonnet: BTreeSet<RepoPath>,
 }
@@ -50,7 +52,7 @@ impl Packages {
         }
         self.enclosing = None;
         for path in chart_files_from(folder).skip(1) {
-            if is_chart_file(tree, &path)? {
+            if is_read_by_chart(folder, &path.parent()) && is_chart_file(tree, &path)? {
                 self.enclosing = Some(path);
                 break;
             }
@@ -82,6 +84,12 @@ fn chart_files_from(directory: &FolderPath) -> impl Iterator<Item = RepoPath> + 
     successors(Some(directory.clone()), parent).filter_map(|it| it.join(CHART_FILE).ok())
 }
 
+fn is_read_by_chart(folder: &FolderPath, chart: &FolderPath) -> bool {
+    let below = folder.as_repo_path().and_then(|path| chart.strip(path));
+    let first = below.and_then(|below| below.split('/').next());
+    first.is_some_and(|name| CHART_DIRECTORIES.contains(&name))
+}
+
 /// Whether a `Chart.yaml` exists and is not the manifest of an object that happens to have this name.
 fn is_chart_file(tree: FileTree<'_>, path: &RepoPath) -> Result<bool, ReadError> {
     let Some(FileEntry::Regular { content, .. }) = tree.files.get(path) else {
@@ -94,8 +102,9 @@ fn is_chart_file(tree: FileTree<'_>, path: &RepoPath) -> Result<bool, ReadError>
     Ok(!values.iter().any(|value| value["kind"].is_string()))
 }
 
+/// Whether a file is a Jsonnet program. Libraries make no objects, and dotfiles configure other tools.
 fn is_jsonnet(name: &str) -> bool {
-    name == "jsonnetfile.json" || name.ends_with(".jsonnet") || name.ends_with(".libsonnet")
+    name.ends_with(".jsonnet") && !name.starts_with('.')
 }
 
 impl Folder {
@@ -132,11 +141,12 @@ impl Folder {
         issues.extend(jsonnet.filter(|_| !has_manifests).map(jsonnet_issue));
     }
 
-    /// Returns a Jsonnet file that no kustomization covers and that is not in an ignored directory, preferably a program.
+    /// Returns the topmost Jsonnet program that no kustomization covers and that is not ignored.
     pub fn jsonnet_file(&self) -> Option<&RepoPath> {
         let files = self.packages.jsonnet.iter();
-        let files = files.filter(|path| self.is_in_effect(path));
-        files.min_by_key(|path| (!path.as_str().ends_with(".jsonnet"), path.parts().count()))
+        let is_ignored = |path| self.path.strip(path).is_some_and(|it| self.is_hidden(it));
+        let files = files.filter(|path| self.is_in_effect(path) && !is_ignored(path));
+        files.min_by_key(|path| path.parts().count())
     }
 
     /// Whether an applier may act on a package's file: no kustomization takes precedence, and its directory is not ignored.

@@ -55,19 +55,20 @@ fn a_chart_is_named_once_also_if_its_files_are_ignored() {
 }
 
 #[test]
-fn a_folder_inside_a_chart_needs_manifests_of_its_own() {
+fn an_enclosing_chart_counts_only_where_helm_takes_objects_from() {
     let inside = |folder: &str| {
         let mut bed = with_chart("apps")
             .with("apps/templates/a.yaml", TEMPLATE)
-            .with("apps/ci/values.yaml", "on: false\n")
             .with("apps/deploy/a.yaml", &config("a", "x"));
         bed.policy.folder = FolderPath::new(folder).unwrap();
         bed
     };
-    for folder in ["apps/templates", "apps/ci", "apps/new"] {
+    for folder in ["apps/templates", "apps/charts/new", "apps/crds"] {
         assert_named(inside(folder), IssueKind::HelmChart, "apps/Chart.yaml");
     }
-    assert!(!inside("apps/deploy").mirror(&config("b", "x")).is_empty());
+    for folder in ["apps/deploy", "apps/clusters/prod"] {
+        assert!(!inside(folder).mirror(&config("b", "x")).is_empty());
+    }
 }
 
 #[test]
@@ -76,9 +77,19 @@ fn jsonnet_without_manifests_is_named() {
         .with("apps/lib.libsonnet", "{}")
         .with("apps/main.jsonnet", "{}")
         .with("apps/data.yaml", "a: 1\n");
-    let ignored = bed.clone().with(RULES, "main.jsonnet\ndata.yaml\n");
+    let ignored = bed.clone().with(RULES, "data.yaml\n");
     for bed in [bed, ignored] {
         assert_named(bed, IssueKind::Jsonnet, "apps/main.jsonnet");
+    }
+}
+
+#[test]
+fn jsonnet_libraries_dotfiles_and_ignored_programs_refuse_no_empty_folder() {
+    for name in ["lib/x.libsonnet", ".drone.jsonnet", "ignored.jsonnet"] {
+        let mut bed = Bed::new()
+            .with(&format!("apps/{name}"), "{}")
+            .with(RULES, "ignored.jsonnet\n");
+        assert!(!bed.mirror(&config("a", "x")).is_empty(), "{name}");
     }
 }
 
