@@ -19,6 +19,8 @@ use crate::yaml;
 const CHART_FILE: &str = "Chart.yaml";
 /// The subdirectories of a chart from which Helm takes objects.
 const CHART_DIRECTORIES: [&str; 3] = ["templates", "charts", "crds"];
+/// The API group of Tanka's `spec.json`, which configures an environment and is never applied.
+const TANKA_GROUP: &str = "tanka.dev";
 
 /// The charts and Jsonnet files that concern a folder.
 #[derive(Debug, Clone, Default)]
@@ -164,15 +166,21 @@ impl Folder {
         charts.rfind(|chart| self.is_in_effect(chart))
     }
 
-    /// Whether the folder has a build, or a document that is neither a template nor part of a chart in a subdirectory.
+    /// Whether the folder is no chart itself and has a build, or a document that belongs to neither a chart nor Tanka.
     fn has_manifests(&self) -> bool {
+        let mut charts = self.packages.charts.iter();
+        if charts.any(|chart| chart.parent() == self.path && self.is_in_effect(chart)) {
+            return false;
+        }
         let is_of_chart = |path: &RepoPath| {
             let mut charts = self.packages.charts_of(path).into_iter();
             self.packages.is_template(path)
                 || charts.any(|chart| self.path.contains(chart) && chart.parent() != self.path)
         };
         self.builds.graph().folders().next().is_some()
-            || self.documents().any(|it| !is_of_chart(&it.path))
+            || self
+                .documents()
+                .any(|it| it.group() != TANKA_GROUP && !is_of_chart(&it.path))
     }
 
     fn chart_issue(&self, chart: &RepoPath) -> Refusal {

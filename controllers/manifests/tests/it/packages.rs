@@ -55,6 +55,14 @@ fn a_chart_is_named_once_also_if_its_files_are_ignored() {
 }
 
 #[test]
+fn a_chart_with_a_stray_manifest_is_still_a_chart() {
+    let bed = with_chart("apps")
+        .with(RULES, "Chart.yaml\nvalues.yaml\n")
+        .with("apps/examples/a.yaml", &config("a", "x"));
+    assert_named(bed, IssueKind::HelmChart, "apps/Chart.yaml");
+}
+
+#[test]
 fn an_enclosing_chart_counts_only_where_helm_takes_objects_from() {
     let inside = |folder: &str| {
         let mut bed = with_chart("apps")
@@ -78,7 +86,10 @@ fn jsonnet_without_manifests_is_named() {
         .with("apps/main.jsonnet", "{}")
         .with("apps/data.yaml", "a: 1\n");
     let ignored = bed.clone().with(RULES, "data.yaml\n");
-    for bed in [bed, ignored] {
+    let spec =
+        r#"{"apiVersion": "tanka.dev/v1alpha1", "kind": "Environment", "metadata": {"name": "a"}}"#;
+    let tanka = ignored.clone().with("apps/spec.json", spec);
+    for bed in [bed, ignored, tanka] {
         assert_named(bed, IssueKind::Jsonnet, "apps/main.jsonnet");
     }
 }
