@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use manifests::folder::Folder;
 use manifests::kustomize::AppliedPath;
-use model::{Content, FileEntry, FileTree, FolderPath, ReadError, RepoPath};
+use model::{Content, FileEntry, FileTree, Files, FolderPath, ReadError, RepoPath};
 use serde_json::Value;
 
 /// Files that make Argo CD run a tool instead of reading a directory.
@@ -14,6 +14,8 @@ const TOOL_FILES: [&str; 4] = [
     "Kustomization",
     "Chart.yaml",
 ];
+/// The files that Argo CD reads in a directory.
+const APPLIED_EXTENSIONS: [&str; 4] = [".yaml", ".yml", ".json", ".jsonnet"];
 /// The most folders that a note lists.
 const MAX_NAMED: usize = 5;
 
@@ -36,15 +38,7 @@ pub(super) fn notes(
     let flat = sources.iter().filter(|source| {
         !source.is_recursive && plain.iter().any(|folder| is_in(&source.path, folder))
     });
-    let mut notes: Vec<String> = flat
-        .map(|source| {
-            format!(
-                "{}: {} syncs {} without directory.recurse, so it would not apply new objects, which go to subfolders; \
-                 set directory.recurse: true on its source",
-                source.file, source.application, source.path
-            )
-        })
-        .collect();
+    let mut notes: Vec<String> = flat.map(|source| note(tree.files, source)).collect();
     let is_named = |folder: &FolderPath| {
         let mut sources = sources.iter();
         sources.any(|it| it.path == *folder || (it.is_recursive && is_in(folder, &it.path)))
@@ -62,6 +56,29 @@ pub(super) fn notes(
         ));
     }
     Ok(notes)
+}
+
+fn note(files: &Files, source: &DirectorySource) -> String {
+    let below = files.changes_since_below(&Files::default(), &source.path);
+    let mut paths = below.iter().map(|it| &it.path);
+    let nested = paths.find(|path| {
+        path.parent() != source.path
+            && APPLIED_EXTENSIONS
+                .iter()
+                .any(|it| path.as_str().ends_with(it))
+    });
+    let advice = match nested {
+        Some(path) => format!(
+            "give the target a spec.placement without subfolders, because directory.recurse would also apply what \
+             they already hold, such as {path}"
+        ),
+        None => "set directory.recurse: true on its source".to_owned(),
+    };
+    format!(
+        "{}: {} syncs {} without directory.recurse; if its repoURL is this repository, it would not apply new \
+         objects, which go to subfolders; {advice}",
+        source.file, source.application, source.path
+    )
 }
 
 fn is_in(folder: &FolderPath, above: &FolderPath) -> bool {
@@ -121,4 +138,40 @@ fn plain_directory(tree: FileTree<'_>, source: &Value) -> Option<FolderPath> {
     let has_tool =
         source["plugin"].is_object() || TOOL_FILES.iter().any(|name| directory.get(name).is_some());
     (!has_tool).then_some(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::Disk;
+
+    #[test]
+    fn recursion_is_not_advised_where_it_would_apply_existing_files() {
+        let source = DirectorySource {
+            application: "Application shop".to_owned(),
+            file: RepoPath::new("shop.yaml").unwrap(),
+            path: FolderPath::new("apps").unwrap(),
+            is_recursive: false,
+        };
+        for (file, advice) in [
+            ("apps/a.yaml", "set directory.recurse: true on its source"),
+            (
+                "apps/staging/README.md",
+                "set directory.recurse: true on its source",
+            ),
+            (
+                "apps/staging/a.yaml",
+                "already hold, such as apps/staging/a.yaml",
+            ),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            std::fs::create_dir_all(root.path().join("apps/staging")).unwrap();
+            std::fs::write(root.path().join(file), "").unwrap();
+            let note = note(Disk::read(root.path()).unwrap().tree().files, &source);
+            assert!(
+                note.contains("if its repoURL") && note.ends_with(advice),
+                "{note}"
+            );
+        }
+    }
 }
