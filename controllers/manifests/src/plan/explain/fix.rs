@@ -322,7 +322,10 @@ impl<'a> Fixes<'a> {
         let Some(document) = documents.iter().find(|one| one.name_line == line) else {
             return Ok(None);
         };
-        if document.item.is_some() {
+        // Of two documents that differ, only their author knows which one is right.
+        let all = self.ground.folder.documents();
+        let has_copy = all.filter(|it| it.digest == document.digest).count() > 1;
+        if document.item.is_some() || !has_copy {
             return Ok(None);
         }
         if documents.len() == 1 && !self.ground.folder.holds_unnamed(path) {

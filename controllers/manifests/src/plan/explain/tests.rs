@@ -360,6 +360,7 @@ fn an_item_with_tokens_that_is_not_live_is_taken_out_whole() {
 #[test]
 fn a_duplicate_is_not_removed_from_a_build_or_a_directory_that_needs_it() {
     let app = document("app", "");
+    let other = document("app", "data: {k: other}\n");
     let lists = "resources: [app.yaml]\n";
     let environments = [("live/east/app.yaml", &*app), ("live/west/app.yaml", &app)];
     let builds = [
@@ -371,6 +372,7 @@ fn a_duplicate_is_not_removed_from_a_build_or_a_directory_that_needs_it() {
     for (entries, remedy, action) in [
         ([environments, builds].concat(), "at each build", ""),
         (environments.to_vec(), "point a target at each", ""),
+        (vec![copies[0], ("live/b.yaml", &other)], "keep one", ""),
         (reader("resources: [../live/b.yaml]\n"), "keep one", ""),
         (
             reader("resources: [../live/b.yaml]\ncrds: [x]\n"),
