@@ -105,6 +105,7 @@ pub(super) static ALL: &[Suite] = &[
     ] },
     Suite { name: "kustomize", about: "5,000 generated folders against kustomize's library", steps: &[
         Tests("proof", "kustomize", &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)]),
+        Tests("proof", "reuse::", &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)]),
     ] },
     Suite { name: "corpus", about: "edits of every YAML file in the pinned Go modules", steps: &[
         Tests("proof", "corpus::", &[]),

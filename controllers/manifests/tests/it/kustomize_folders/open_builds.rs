@@ -95,11 +95,9 @@ fn a_var_that_a_remote_base_may_define_is_not_overwritten() {
     let mut bed = folder(OVER_REMOTE_BASE).with("apps/web.yaml", &with(WEB, "$(THEIRS), $(OWN)"));
     let refusal = bed.refused(&with(&web(1, "nginx:1.0"), "db, $(OWN)"));
     assert!(refusal.message.contains("remote base"), "{refusal}");
-    assert_eq!(
-        bed.mirror(&with(&web(1, "nginx:1.0"), "$(THEIRS), x"))
-            .len(),
-        2
-    );
+    bed.refused(&with(&web(1, "nginx:1.0"), "$(THEIRS), x"));
+    let longer = with(&web(1, "nginx:1.0"), "$(THEIRS), $(OWN), x");
+    assert_eq!(bed.mirror(&longer).len(), 2);
 }
 
 #[test]
