@@ -255,7 +255,7 @@ fn edits_in_a_flux_repository_become_small_commits_in_one_overlay() {
             "merge",
             json!({"spec": {"interval": "5m"}})
         ),
-        ["+  interval: 5m"]
+        ["+  interval: 5m # GitOps Reverser removes this when it is no longer needed"]
     );
     let limit = json!([{"op": "replace", "path": "/spec/template/spec/containers/0/resources/limits/memory", "value": "128Mi"}]);
     let changed = staging.edit("deployment/web", "json", limit);

@@ -168,8 +168,9 @@ fn changes(old: &Value, new: &Value, path: &mut Steps, found: &mut Vec<Steps>) {
         return;
     }
     // The literals of a generator are overridden one by one.
-    let is_whole =
-        is_atomic(new) && !matches!(&path[..], [_, _, _, Step::Key(key)] if key == "literals");
+    let is_whole = !path.is_empty()
+        && is_atomic(new)
+        && !matches!(&path[..], [_, _, _, Step::Key(key)] if key == "literals");
     let below = if is_whole { Vec::new() } else { children(new) };
     if below.is_empty() || below.len() < children(old).len() {
         found.push(path.clone());
