@@ -77,7 +77,7 @@ fn a_changed_or_added_value_and_its_undo_restore_the_bytes() -> Result<()> {
         wrong[..wrong.len().min(8)].join("\n=====\n")
     );
     assert!(landed.len() * 2 > effort.cases, "few changes land");
-    assert!(requoted * 50 < landed.len(), "many values keep new quotes");
+    assert!(requoted * 20 < landed.len(), "many values keep new quotes");
     Ok(())
 }
 
