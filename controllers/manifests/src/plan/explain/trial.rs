@@ -133,7 +133,7 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Returns keys that stand in for those that the user has yet to configure.
+/// Returns temporary keys for a target that has none configured yet.
 fn stand_in_keys() -> Encryption {
     Encryption {
         recipients: BTreeSet::from([NewIdentity::generate().recipient()]),
