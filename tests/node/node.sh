@@ -9,7 +9,7 @@
 #     apiserver [FLAG...]           restart kube-apiserver with these extra flags; Pods keep running
 #
 # NODE_DIR names an empty directory for the state, with the logs in log/.
-# The programs that tests/toolchain/src/node.rs installs must be on PATH.
+# The programs that tools/toolchain/src/node.rs installs must be on PATH.
 set -euo pipefail
 
 dir=${NODE_DIR:?must name the state directory}

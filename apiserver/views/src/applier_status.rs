@@ -1,9 +1,9 @@
 //! The apply state of an applier claim, as part of a `BranchStatus`.
 
-use board::ApplierView;
 use model::ClaimKey;
 use schemars::JsonSchema;
 use serde::Serialize;
+use status_store::ApplierView;
 
 use crate::time::text;
 

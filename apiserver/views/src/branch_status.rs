@@ -7,16 +7,16 @@ use aggregation::table::age;
 use aggregation::{
     Column, ColumnType, Definition, Object, ObjectKey, Resource, Scope, Snapshot, Verb,
 };
-use board::{
-    BranchEntry, BranchView, FolderState, IntakeState, JournalState, ProvedBy, Publication,
-    PublicationErrorKind,
-};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use model::{Author, GitBranchKey};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
+use status_store::{
+    BranchEntry, BranchView, FolderState, IntakeState, JournalState, ProvedBy, Publication,
+    PublicationErrorKind,
+};
 
 use crate::Views;
 use crate::applier_status::Applier;
@@ -479,7 +479,7 @@ fn status(view: &BranchView) -> Status {
     status
 }
 
-fn target_of(name: &str, target: &board::TargetView) -> Target {
+fn target_of(name: &str, target: &status_store::TargetView) -> Target {
     let (folder, issues) = match &target.folder {
         FolderState::NotChecked => ("NotChecked", &[][..]),
         FolderState::Accepted => ("Accepted", &[][..]),

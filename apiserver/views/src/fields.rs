@@ -1,11 +1,11 @@
 //! Fields that several kinds share. Their comments are what `kubectl explain` prints.
 
 use aggregation::{Column, ColumnType, Object};
-use board::Explanation;
 use model::{CommitId, ResourceId, ServedType};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
+use status_store::Explanation;
 
 use crate::planner::{Action, FileAction, Planned};
 

@@ -1,7 +1,7 @@
 //! The virtual kinds of `views.configbutler.ai/v1alpha1`.
 //!
 //! A view stores nothing and reaches no actor, so a reader can neither block nor change anything.
-//! [`branch_status`] and [`refusal_explanation`] are projected from the board by the [`Projector`].
+//! [`branch_status`] and [`refusal_explanation`] are projected from the status store by the [`Projector`].
 //! [`placement_preview`] and [`placement_review`] are computed on request by a [`Planner`], within the
 //! limits of `queue`; `listings` keeps a result between the pages of a list. `names` and `fields` hold
 //! what the kinds share, and `access` says who may see the content of objects.

@@ -1,12 +1,12 @@
-//! The interface to the planner, for target data that is not on the board.
+//! The interface to the planner, for target data that is not on the status store.
 
 use std::sync::Arc;
 
-use board::{Explanation, Explanations};
 use model::{Collection, CommitId, RepoPath, ResourceId, ServedType, TargetKey, TypeId};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};
+use status_store::{Explanation, Explanations};
 
 /// Plans what a target would write, and writes nothing.
 pub trait Planner: Send + Sync {

@@ -1,15 +1,15 @@
-//! The task that projects the board into view objects on demand.
+//! The task that projects the status store into view objects on demand.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aggregation::{ObjectKey, Revisions, SnapshotPublisher, SnapshotReader};
-use board::{BranchEntry, BranchView, Directory, DirectoryReader, Explanations, Reader};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use jiff::Timestamp;
 use model::{GitBranchKey, TargetKey};
+use status_store::{BranchEntry, BranchView, Directory, DirectoryReader, Explanations, Reader};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
@@ -41,7 +41,7 @@ pub struct Views {
 }
 
 impl Views {
-    /// Waits until the views show what is on the board now. Once the projector has ended they stay as they are.
+    /// Waits until the views show what is on the status store now. Once the projector has ended they stay as they are.
     pub(crate) async fn refresh(&self) {
         let (reader, projected) = oneshot::channel();
         if self.readers.send(reader).await.is_ok() {
@@ -49,7 +49,7 @@ impl Views {
         }
     }
 
-    /// Has the projector follow the board until a view has a version above the given one.
+    /// Has the projector follow the status store until a view has a version above the given one.
     pub(crate) async fn follow(&self, view: &SnapshotReader, revision: u64) {
         let _waiting = self.watches.subscribe();
         self.watch_began.notify_one();
@@ -67,7 +67,7 @@ impl Views {
     }
 }
 
-/// Publishes the views of the board.
+/// Publishes the views of the status store.
 pub struct Projector {
     directory: DirectoryReader,
     views: Views,
@@ -126,7 +126,7 @@ impl Projector {
         (projector, views)
     }
 
-    /// Projects for each get or list, when the board changes while a watch is open, and a last time when
+    /// Projects for each get or list, when the status store changes while a watch is open, and a last time when
     /// the token is cancelled.
     pub async fn run(mut self, cancel: CancellationToken) {
         let mut waiting = Vec::new();
@@ -136,7 +136,7 @@ impl Projector {
             let for_watches = async {
                 self.views.until_watched().await;
                 tokio::time::sleep_until(not_before).await;
-                board_changed(&mut self.directory, &mut self.branches).await;
+                status_store_changed(&mut self.directory, &mut self.branches).await;
             };
             tokio::select! {
                 () = cancel.cancelled() => return self.project(),
@@ -244,7 +244,7 @@ impl Branch {
 }
 
 /// Waits until the directory or a branch publishes something.
-async fn board_changed(
+async fn status_store_changed(
     directory: &mut DirectoryReader,
     branches: &mut BTreeMap<GitBranchKey, Branch>,
 ) {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use aggregation::openapi::schema_of;
 use aggregation::table::age;
 use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
-use board::{Explanation, Explanations, FolderState, MAX_EXPLAINED, TargetView};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use model::{Refusal, RefusalScope, TargetKey};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
+use status_store::{Explanation, Explanations, FolderState, MAX_EXPLAINED, TargetView};
 
 use crate::fields::{
     Content, ObjectRef, RefusalStatus, Subject, at, column, subject_name, text_at,
@@ -129,7 +129,7 @@ impl Resource for RefusalExplanations {
     }
 }
 
-/// Projects the first refusals of a target. The board lists the current ones; the explanations add details.
+/// Projects the first refusals of a target. The status store lists the current ones; the explanations add details.
 pub(crate) fn project(
     planner: &dyn Planner,
     target: &TargetKey,

@@ -1,4 +1,4 @@
-//! The kinds, over a board and a planner whose answers are fixed.
+//! The kinds, over a status store and a planner whose answers are fixed.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -7,10 +7,6 @@ use aggregation::list_options::ListOptions;
 use aggregation::paging::{Continue, ListQuery, Page};
 use aggregation::status::Status;
 use aggregation::{ObjectKey, Resource};
-use board::{
-    BranchEntry, BranchView, Directory, DirectoryWriter, Explanations, IntakeState, JournalState,
-    Publication, Publisher,
-};
 use futures::FutureExt as _;
 use jiff::Timestamp;
 use model::{
@@ -18,6 +14,10 @@ use model::{
     ResourceId, Scope, Selector, ServedType, TargetKey, TypeId, Uid,
 };
 use serde_json::Value;
+use status_store::{
+    BranchEntry, BranchView, Directory, DirectoryWriter, Explanations, IntakeState, JournalState,
+    Publication, Publisher,
+};
 use tokio_util::sync::CancellationToken;
 
 use crate::placement_preview::PlacementPreviews;
@@ -258,7 +258,7 @@ fn directory_of(writer: &Publisher<BranchView>) -> Directory {
 }
 
 #[tokio::test]
-async fn a_reader_gets_the_board_as_it_is_and_without_one_nothing_is_projected() {
+async fn a_reader_gets_the_status_store_as_it_is_and_without_one_nothing_is_projected() {
     let (directory, writer) = (DirectoryWriter::new(), Publisher::new(view(0)));
     let (projector, views) = Projector::new(directory.reader(), Arc::new(Fixed::default()), || {
         Timestamp::UNIX_EPOCH

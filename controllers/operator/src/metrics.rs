@@ -1,8 +1,8 @@
 //! The operator's own metric families, and the one place where every crate's families are registered.
 
-use board::metrics::{Family, FamilyRow, FamilySpec, RegisterError, Registrar};
-use board::{DirectoryReader, DirectoryWriter};
 use prometheus::IntGauge;
+use status_store::metrics::{Family, FamilyRow, FamilySpec, RegisterError, Registrar};
+use status_store::{DirectoryReader, DirectoryWriter};
 
 use crate::build_info;
 use crate::servers::{Check, Readiness};
@@ -50,7 +50,7 @@ pub struct Metrics {
     /// The availability of the APIService.
     pub availability: AvailabilityMetrics,
     /// Metrics of the branch writers.
-    pub branch: branch::metrics::Metrics,
+    pub branch: writer::metrics::Metrics,
     /// Metrics of the push receiver.
     pub receiver: receiver::Metrics,
     /// Metrics of the fact index and the resolver.
@@ -73,7 +73,7 @@ impl Metrics {
         let mut registrar = Registrar::new(PREFIX);
         own(&mut registrar, readiness.clone())?;
         let availability = AvailabilityMetrics::register(&mut registrar)?;
-        let branch = branch::metrics::Metrics::register(&mut registrar, directory)?;
+        let branch = writer::metrics::Metrics::register(&mut registrar, directory)?;
         let receiver = receiver::Metrics::register(&mut registrar)?;
         let source = source::Metrics::register(&mut registrar, directory)?;
         Ok(Self {

@@ -12,7 +12,7 @@ use crate::environment::Environment;
 use crate::flags::{Command, Page, Parsed, ValidationError, parse};
 use crate::settings::Settings;
 use crate::{build_info, docs, logging, wiring};
-use offline::{FAILED, WRONG_INPUT, complain};
+use cli::{FAILED, WRONG_INPUT, complain};
 
 /// The maximum number of async worker threads; half of the cores are used. Long jobs run on blocking threads, so more
 /// workers would only cost memory and wakeups.
@@ -34,8 +34,8 @@ pub fn run(words: impl IntoIterator<Item = String>, environment: &Environment) -
                 Ok(text) => print(&text),
                 Err(error) => fail(&error.into()),
             },
-            Some(Command::Analyze(arguments)) => offline::analyze(&arguments),
-            Some(Command::Plan(arguments)) => offline::plan(&arguments),
+            Some(Command::Analyze(arguments)) => cli::analyze(&arguments),
+            Some(Command::Plan(arguments)) => cli::plan(&arguments),
             Some(Command::UpgradeCrds) => {
                 let upgraded = crate::upgrade_crds::run(line.flags.source.kubeconfig.as_deref());
                 upgraded.map_or_else(|error| fail(&error), |report| print(&report))

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use branch::HostLimiter;
 use crds::{
     ArgoCDClaim, ClusterWatchRule, FluxClaim, GitBranch, GitProvider, GitReceiver, GitTarget,
     KubeProvider, WatchRule,
 };
-use fleet::FleetHandle;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource, ResourceExt};
 use model::{BranchName, ClaimKey, Millis, RepositoryId, RepositoryUrl};
 use policy::Consumer;
 use policy::grants::admit_branch;
+use supervisor::SupervisorHandle;
+use writer::HostLimiter;
 
 use crate::applier_claim::claim_of;
 use crate::applier_claim::dispatchers::Dispatchers;
@@ -36,7 +36,7 @@ pub(crate) struct Context {
     pub(crate) stores: Stores,
     /// Cancelled once every store has its first complete list.
     pub(crate) stores_ready: tokio_util::sync::CancellationToken,
-    pub(crate) fleet: FleetHandle,
+    pub(crate) supervisor: SupervisorHandle,
     pub(crate) checkpoints: crate::checkpoints::CheckpointStatus,
     pub(crate) registry: ClaimRegistry,
     pub(crate) event_recorder: EventRecorder,
@@ -50,7 +50,7 @@ pub(crate) struct Context {
     pub(crate) observers: crate::git_target::observers::Observers,
     pub(crate) settings: Settings,
     pub(crate) fingerprint_key: FingerprintKeys,
-    pub(crate) clock: Arc<dyn branch::Clock>,
+    pub(crate) clock: Arc<dyn writer::Clock>,
     /// Limits concurrent checks per Git host.
     pub(crate) asking: HostLimiter,
 }

@@ -12,9 +12,9 @@ pub(crate) enum Failure {
         #[source]
         source: Box<kube::Error>,
     },
-    /// The fleet has stopped because the process is shutting down.
+    /// The supervisor has stopped because the process is shutting down.
     #[error(transparent)]
-    FleetGone(#[from] fleet::FleetGone),
+    SupervisorGone(#[from] supervisor::SupervisorGone),
     /// A status cannot be written as JSON.
     #[error("the status cannot be written as JSON")]
     Json(#[from] serde_json::Error),
@@ -33,7 +33,7 @@ impl Failure {
             Self::Api { source, .. } => {
                 matches!(&**source, kube::Error::Api(status) if status.is_forbidden())
             }
-            Self::FleetGone(_) | Self::Json(_) | Self::Stopped(_) | Self::Panicked => false,
+            Self::SupervisorGone(_) | Self::Json(_) | Self::Stopped(_) | Self::Panicked => false,
         }
     }
 

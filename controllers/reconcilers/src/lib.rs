@@ -1,8 +1,8 @@
 //! The reconcilers: they turn custom resources into running actors and report back in their status.
 //!
 //! Each kind has a module with the same four files. `observe` reads the inputs into one struct; `decide` is pure and
-//! returns the conditions and the actions for the fleet; `apply` writes one status patch and then calls the fleet;
-//! `watches` defines which other changes trigger a reconcile. Only the fleet writes to Git or mirrors a source cluster.
+//! returns the conditions and the actions for the supervisor; `apply` writes one status patch and then calls the supervisor;
+//! `watches` defines which other changes trigger a reconcile. Only the supervisor writes to Git or mirrors a source cluster.
 //!
 //! Reading order: `place` and `convert` (conversions from the CRD types), `kind` and `schedule` (the reconcile loop),
 //! `follow` and `routes` (its triggers), then `git_provider`, `git_branch`, `kube_provider`, `git_target`,
@@ -18,7 +18,6 @@ mod panics;
 mod routes;
 mod schedule;
 
-mod board_watch;
 mod checkpoints;
 mod claims;
 mod context;
@@ -35,6 +34,7 @@ mod remote_access;
 mod settings;
 mod signing;
 mod status;
+mod status_watch;
 mod throttled;
 
 mod applier_claim;

@@ -1,11 +1,11 @@
 //! The metrics `resource_condition` (the three summary conditions of every object and `Applied` of a claim, read at
 //! scrape time) and `events_dropped_total`.
 
-use board::metrics::{Family, FamilySpec, Observations, RegisterError, Registrar};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use policy::conditions::{READY, RECONCILING, STALLED};
 use prometheus::IntCounter;
+use status_store::metrics::{Family, FamilySpec, Observations, RegisterError, Registrar};
 
 use crate::context::Stores;
 

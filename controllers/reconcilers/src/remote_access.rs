@@ -1,6 +1,5 @@
 //! Builds a Git endpoint from a GitProvider and its Secret, and checks the connection.
 
-use branch::host_limiter::HostPermits;
 use crds::GitProvider;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
@@ -9,6 +8,7 @@ use repository::{
     Credential, CredentialError, Endpoint, HostKeyTrust, RemoteError, Retry, SecretData, TlsTrust,
 };
 use tokio_util::sync::CancellationToken;
+use writer::host_limiter::HostPermits;
 
 use crate::context::Context;
 use crate::convert::times;

@@ -5,21 +5,21 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use board::metrics::{RegisterError, Registrar};
-use branch::{HostLimiter, Occurrence};
 use crds::{
     ArgoCDClaim, ClusterWatchRule, FluxClaim, GitBranch, GitProvider, GitReceiver, GitTarget,
     KubeProvider, WatchRule,
 };
-use fleet::FleetHandle;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::runtime::reflector::{self, store::Writer};
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
+use status_store::metrics::{RegisterError, Registrar};
+use supervisor::SupervisorHandle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use writer::{HostLimiter, Occurrence};
 
 use crate::applier_claim::dispatchers::{self, Dispatchers, Operator, Starts};
 use crate::applier_claim::{self, Claim};
@@ -40,7 +40,7 @@ use crate::panics::PanicReporter;
 use crate::routes::{self, Inboxes, Wake, Wakes};
 use crate::settings::Settings;
 use crate::{
-    board_watch, git_branch, git_provider, git_target, kube_provider, metrics, place, watch_rule,
+    git_branch, git_provider, git_target, kube_provider, metrics, place, status_watch, watch_rule,
 };
 
 /// Maximum concurrent connection checks per Git host.
@@ -61,10 +61,10 @@ pub struct Reconcilers {
     loaded: CancellationToken,
 }
 
-/// Tokens that stop the reconcilers in two steps; the fleet stops between them.
+/// Tokens that stop the reconcilers in two steps; the supervisor stops between them.
 #[derive(Debug, Clone, Default)]
 pub struct Stop {
-    /// Stops the reconcile loops: no more fleet calls or status writes.
+    /// Stops the reconcile loops: no more supervisor calls or status writes.
     pub orders: CancellationToken,
     /// Stops the remaining tasks, after the Events from the drain are written.
     pub reports: CancellationToken,
@@ -104,9 +104,9 @@ impl Reconcilers {
     /// Returns the metric family that is registered already.
     pub fn new(
         client: Client,
-        fleet: FleetHandle,
+        supervisor: SupervisorHandle,
         settings: Settings,
-        clock: Arc<dyn branch::Clock>,
+        clock: Arc<dyn writer::Clock>,
         occurrences: mpsc::Receiver<Occurrence>,
         registrar: &mut Registrar,
     ) -> Result<Self, RegisterError> {
@@ -127,7 +127,7 @@ impl Reconcilers {
             written: VecDeque::new(),
         };
         let operator = Operator {
-            fleet: fleet.clone(),
+            supervisor: supervisor.clone(),
             stores: stores.clone(),
             wakes: wakes.clone(),
             event_recorder: event_recorder.clone(),
@@ -139,7 +139,7 @@ impl Reconcilers {
         let context = Context {
             client,
             stores,
-            fleet,
+            supervisor,
             registry,
             event_recorder,
             wakes,
@@ -155,7 +155,7 @@ impl Reconcilers {
             settings,
             fingerprint_key: FingerprintKeys::default(),
             clock,
-            asking: HostLimiter::new(MAX_CHECKS_PER_HOST, branch::host_limiter::LONGEST),
+            asking: HostLimiter::new(MAX_CHECKS_PER_HOST, writer::host_limiter::LONGEST),
         };
         Ok(Self {
             context: Arc::new(context),
@@ -190,8 +190,8 @@ impl Reconcilers {
             context.wakes.clone(),
             stop.reports.clone(),
         ));
-        tasks.spawn(board_watch::follow(
-            context.fleet.directory().clone(),
+        tasks.spawn(status_watch::follow(
+            context.supervisor.directory().clone(),
             context.wakes.clone(),
             stop.reports.clone(),
         ));
@@ -374,7 +374,7 @@ async fn reconcile_everything(
         git_branches.finished().await;
         kube_providers.finished().await;
         git_targets.finished().await;
-        context.fleet.barrier().await;
+        context.supervisor.barrier().await;
     };
     let report_loaded = async {
         let is_complete = tokio::time::timeout(FIRST_PASS_TIMEOUT, first_pass)
@@ -412,7 +412,7 @@ async fn reconcile_everything(
     );
 }
 
-/// Removes the local stores of GitBranches that were deleted while the process was down. Returns `false` if the fleet
+/// Removes the local stores of GitBranches that were deleted while the process was down. Returns `false` if the supervisor
 /// has stopped.
 async fn drop_stray_stores(context: &Context) -> bool {
     let branches = context.stores.git_branches.state();
@@ -420,7 +420,7 @@ async fn drop_stray_stores(context: &Context) -> bool {
         .iter()
         .filter_map(|branch| place::uid(branch.as_ref()));
     context
-        .fleet
+        .supervisor
         .drop_stray_stores(live.collect())
         .await
         .is_ok()

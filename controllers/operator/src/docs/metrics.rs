@@ -1,6 +1,6 @@
 //! Generates the metrics reference.
 
-use board::metrics::{MAX_SERIES, OVERFLOW_LABEL, RegisterError};
+use status_store::metrics::{MAX_SERIES, OVERFLOW_LABEL, RegisterError};
 
 use super::cell;
 use crate::metrics::Metrics;

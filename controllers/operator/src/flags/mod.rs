@@ -55,9 +55,9 @@ pub struct CommandLine {
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
     /// Check whether a local directory can be mirrored into, and report what would have to change.
-    Analyze(offline::Analyze),
+    Analyze(cli::Analyze),
     /// Show what mirroring the given objects would change in a local directory.
-    Plan(Box<offline::Plan>),
+    Plan(Box<cli::Plan>),
     /// Create or update the CRDs in the cluster, unless objects would lose fields.
     UpgradeCrds,
     /// Print a page of the reference.

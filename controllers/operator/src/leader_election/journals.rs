@@ -43,7 +43,7 @@ impl Journals {
         let Some(data_dir) = self.used_before.as_ref().filter(|_| last_id != self.id) else {
             return;
         };
-        match fleet::discard_journals(data_dir) {
+        match supervisor::discard_journals(data_dir) {
             Ok(0) => {}
             Ok(changes) => tracing::warn!(
                 changes,

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{anyhow, bail};
-use branch::cycle::Fence;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use k8s_openapi::api::coordination::v1::Lease;
@@ -26,6 +25,7 @@ use serving::Leader;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use writer::cycle::Fence;
 
 use crate::settings::Settings;
 use candidate::{Action, Candidate, holder};

@@ -8,9 +8,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use audit::transport::RedisSettings;
-use branch::journal::shared::{Records, SharedStore, SharedUpdate, StoreError};
 use model::Uid;
 use redis::{Client, Cmd, Connection, FromRedisValue, RedisResult};
+use writer::journal::shared::{Records, SharedStore, SharedUpdate, StoreError};
 
 /// The field with the token, which names the writer and its last update.
 const WRITER: &str = "writer";

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use board::Publisher;
-use branch::cycle::Fence;
-use branch::journal::{
-    DeliveryNumber, Entry, Journal, JournalError, JournalKey, Owner, Recovered, Sent, Settled,
-    Settlement, SharedJournals,
-};
 use model::{
     Author, BranchName, Change, Collection, CommitId, Delivery, Identity, LiveObject, Namespace,
     ObjectName, Operation, RepositoryUrl, Scope, Selector, ServedType, TargetKey, TypeId,
 };
+use status_store::Publisher;
 use testkit::redis::{PASSWORD, Redis};
+use writer::cycle::Fence;
+use writer::journal::{
+    DeliveryNumber, Entry, Journal, JournalError, JournalKey, Owner, Recovered, Sent, Settled,
+    Settlement, SharedJournals,
+};
 
 use super::*;
 

@@ -1,10 +1,10 @@
 //! Publishes the availability of the APIService as metrics and Events.
 
 use apiservice::Availability;
-use board::metrics::{Family, FamilySpec, RegisterError, Registrar};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use prometheus::{IntCounter, IntGauge};
+use status_store::metrics::{Family, FamilySpec, RegisterError, Registrar};
 use tokio::sync::mpsc::Receiver;
 
 use crate::settings::IdentitySettings;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use apiservice::CertificateReader;
-use board::metrics::Family;
 use futures::{Stream, StreamExt as _, stream};
 use prometheus::IntGauge;
 use serving::{Bundle, ServingCertificate, TlsError, TlsFiles};
+use status_store::metrics::Family;
 use tokio_util::sync::CancellationToken;
 
 /// Reports the expiry of the certificate under the server's name.

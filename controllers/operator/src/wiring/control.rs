@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use board::DirectoryWriter;
-use branch::SystemClock;
-use branch::journal::SharedJournals;
-use branch::record::Recorder;
-use fleet::{Fleet, FleetHandle};
 use reconcilers::{KubeConfigPolicy, Reconcilers, Stop, WriteFence};
 use repository::{Limits, ProxyPolicy};
+use status_store::DirectoryWriter;
+use supervisor::{Supervisor, SupervisorHandle};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use writer::SystemClock;
+use writer::journal::SharedJournals;
+use writer::record::Recorder;
 
 use super::push_receiver;
 use crate::flags::value::Listen;
@@ -32,18 +32,18 @@ const ITEM_CHARGE: usize = 1024;
 /// How long a branch writer waits for Redis when it starts, before it mirrors without the previous leader's journal.
 const JOURNAL_RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The running fleet supervisor and reconcilers.
+/// The running supervisor and reconcilers.
 pub(super) struct Control {
     /// Cancelled once this process leads and has read the configuration.
     pub(super) loaded: CancellationToken,
-    handle: FleetHandle,
+    handle: SupervisorHandle,
     /// Whether the next leader gets the journals.
     is_journal_durable: bool,
     reconcilers: JoinSet<()>,
     receiver: JoinSet<()>,
-    fleet: JoinSet<()>,
+    supervisor: JoinSet<()>,
     stop_reconcilers: Stop,
-    stop_fleet: CancellationToken,
+    stop_supervisor: CancellationToken,
     stop_receiver: CancellationToken,
 }
 
@@ -54,7 +54,7 @@ impl Control {
         directory: DirectoryWriter,
         leadership: Option<Leadership>,
         receiver: Option<Bound>,
-        mirrors: &fleet::Mirrors,
+        mirrors: &supervisor::Mirrors,
         metrics: &mut Metrics,
     ) -> anyhow::Result<Self> {
         let fence = leadership.as_ref().map(Leadership::fence);
@@ -62,13 +62,13 @@ impl Control {
         // Everything that only the leader may write goes through this client, or one with the same fence.
         let kubeconfig = settings.source.kubeconfig.as_deref();
         let client = reconcilers::fenced_own_client(kubeconfig, fence.clone()).await?;
-        let clock: Arc<dyn branch::Clock> = Arc::new(SystemClock::start());
+        let clock: Arc<dyn writer::Clock> = Arc::new(SystemClock::start());
         let (occurrences, announced) = mpsc::channel(OCCURRENCES);
         let data_dir = settings.git.data_folder.clone();
         std::fs::create_dir_all(&data_dir)
             .with_context(|| format!("cannot create the data directory {}", data_dir.display()))?;
         let excluded = vec![views::GROUP.to_owned()];
-        let fleet_settings = fleet::Settings {
+        let supervisor_settings = supervisor::Settings {
             data_dir,
             branch: branch_settings(&settings.git, clock.now().wall),
             source: source::Settings::documented(settings.source.sensitivity.clone(), excluded),
@@ -79,18 +79,18 @@ impl Control {
             recorder: recorder(&settings.git)?,
             shutdown_budget: settings.git.cycle_timeout,
         };
-        let (mut fleet, handle) = Fleet::new(fleet_settings, directory);
+        let (mut supervisor, handle) = Supervisor::new(supervisor_settings, directory);
         if let Some(leadership) = &leadership {
-            fleet.use_fence(leadership.fence());
+            supervisor.use_fence(leadership.fence());
             if let Some(redis) = &settings.journal_redis {
-                fleet.use_shared_journals(SharedJournals {
+                supervisor.use_shared_journals(SharedJournals {
                     store: Arc::new(RedisStore::new(&redis.load()?)?),
                     fence: leadership.fence(),
                     recovery_timeout: JOURNAL_RECOVERY_TIMEOUT,
                 });
             }
         }
-        fleet.publish_mirrors_to(mirrors.clone());
+        supervisor.publish_mirrors_to(mirrors.clone());
         let reconcilers = Reconcilers::new(
             client,
             handle.clone(),
@@ -106,13 +106,13 @@ impl Control {
                 || settings.git.is_data_folder_persistent,
             reconcilers: JoinSet::new(),
             receiver: JoinSet::new(),
-            fleet: JoinSet::new(),
+            supervisor: JoinSet::new(),
             stop_reconcilers: Stop::default(),
-            stop_fleet: CancellationToken::new(),
+            stop_supervisor: CancellationToken::new(),
             stop_receiver: CancellationToken::new(),
         };
-        let stop = control.stop_fleet.clone();
-        control.fleet.spawn(fleet.run(stop));
+        let stop = control.stop_supervisor.clone();
+        control.supervisor.spawn(supervisor.run(stop));
         if let Some(bound) = receiver {
             control.receiver.spawn(push_receiver::serve(
                 bound,
@@ -147,9 +147,9 @@ impl Control {
                 Ok(()) => anyhow!("the push receiver exited unexpectedly"),
                 Err(_) => anyhow!("the push receiver panicked"),
             },
-            Some(ended) = self.fleet.join_next() => match ended {
-                Ok(()) => anyhow!("the fleet supervisor exited unexpectedly"),
-                Err(_) => anyhow!("the fleet supervisor panicked"),
+            Some(ended) = self.supervisor.join_next() => match ended {
+                Ok(()) => anyhow!("the supervisor exited unexpectedly"),
+                Err(_) => anyhow!("the supervisor panicked"),
             },
         }
     }
@@ -161,17 +161,17 @@ impl Control {
 
     /// Ends the reconcilers and actors without a last write, for a process that has lost the Lease.
     pub(super) async fn abort(&mut self) {
-        self.fleet.abort_all();
+        self.supervisor.abort_all();
         self.reconcilers.shutdown().await;
-        self.fleet.shutdown().await;
+        self.supervisor.shutdown().await;
     }
 
     /// Stops the reconcilers and watches, waits for the final pushes, then writes the resulting Events. The Lease is
     /// still held.
     pub(super) async fn stop(&mut self) {
         self.stop_reconcilers.orders.cancel();
-        self.stop_fleet.cancel();
-        while self.fleet.join_next().await.is_some() {}
+        self.stop_supervisor.cancel();
+        while self.supervisor.join_next().await.is_some() {}
         self.stop_reconcilers.reports.cancel();
         while self.reconcilers.join_next().await.is_some() {}
     }
@@ -183,9 +183,9 @@ impl Control {
     }
 }
 
-fn branch_settings(git: &GitSettings, seed: u64) -> branch::Settings {
+fn branch_settings(git: &GitSettings, seed: u64) -> writer::Settings {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    branch::Settings {
+    writer::Settings {
         buffer_limit: usize::try_from(git.branch_buffer_bytes).unwrap_or(usize::MAX),
         item_charge: ITEM_CHARGE,
         push_cooldown: millis(git.push_interval),

@@ -14,11 +14,11 @@ use apiservice::{
     ApiName, Availability, CertificateKeeper, Departure, RegistrationKeeper, RegistrationMode,
     RegistrationPlan, Replicas, SecretName, ServiceName, ServingNames, TlsMode, cluster_role_owner,
 };
-use board::DirectoryReader;
-use board::metrics::Family;
 use jiff::Timestamp;
 use prometheus::IntGauge;
 use serving::ServingCertificate;
+use status_store::DirectoryReader;
+use status_store::metrics::Family;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -61,7 +61,7 @@ pub(super) struct Listener {
 /// The state behind the views.
 pub(super) struct Backend {
     pub(super) directory: DirectoryReader,
-    pub(super) mirrors: fleet::Mirrors,
+    pub(super) mirrors: supervisor::Mirrors,
     pub(super) leadership: Option<Leadership>,
     /// Cancelled once the directory and the mirrors are complete.
     pub(super) loaded: CancellationToken,

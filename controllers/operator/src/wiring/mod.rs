@@ -1,6 +1,6 @@
 //! Starts the components in order and stops them in reverse.
 //!
-//! Metrics start first, then the fleet supervisor, the reconcilers and the served APIs. Probes and metrics stay up
+//! Metrics start first, then the supervisor, the reconcilers and the served APIs. Probes and metrics stay up
 //! until exit. [`control`] runs the actors and reconcilers, [`extension_api`] the aggregated API, and [`shutdown`] stops
 //! them.
 
@@ -15,10 +15,10 @@ mod shutdown;
 use std::sync::Arc;
 
 use anyhow::Context;
-use board::DirectoryWriter;
-use board::metrics::Family;
 use prometheus::{IntGauge, Registry};
 use serving::{ClientAuth, ServingCertificate};
+use status_store::DirectoryWriter;
+use status_store::metrics::Family;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -59,7 +59,7 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
     };
     let election = Election::start(&settings, client.clone(), addresses, metrics.leader.clone());
     let leadership = election.leadership.clone();
-    let mirrors = fleet::Mirrors::default();
+    let mirrors = supervisor::Mirrors::default();
     let control = Control::start(
         &settings,
         directory,

@@ -1017,7 +1017,7 @@ fn a_value_of_a_secret_that_the_build_overrides_is_refused() {
         ("apps/kustomization.yaml", kustomization),
         ("apps/db.yaml", &secret("", "data: {own: YQ==}")),
         ("apps/p.yaml", &secret("", "stringData: {patched: b}")),
-        ("key", &proof::rows::keyring::entry()),
+        ("key", &differential::rows::keyring::entry()),
     ]);
     let words = "plan --path apps --upsert - --age-identity key --write -o json";
     let words: Vec<_> = words.split(' ').collect();
@@ -1068,7 +1068,7 @@ fn a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_lands
             "apps/p.yaml",
             &secret(", labels: {old: null}", "data: {gone: null, never: null}"),
         ),
-        ("key", &proof::rows::keyring::entry()),
+        ("key", &differential::rows::keyring::entry()),
     ]);
     let words = "plan --path apps --upsert - --age-identity key --write -o json";
     let words: Vec<_> = words.split(' ').collect();
@@ -1135,7 +1135,7 @@ fn a_patch_is_blamed_for_what_it_takes_out_of_the_form_that_is_written_and_for_n
             ),
             ("apps/db.yaml", &secret(held)),
             ("apps/p.yaml", &secret(patch)),
-            ("key", &proof::rows::keyring::entry()),
+            ("key", &differential::rows::keyring::entry()),
         ]);
         let words = "plan --path apps --upsert - --age-identity key -o json";
         let words: Vec<_> = words.split(' ').collect();
@@ -1164,7 +1164,7 @@ fn a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
             "apps/p.yaml",
             &secret("stringData:\n  a: b\n  word: ${WORD}"),
         ),
-        ("key", &proof::rows::keyring::entry()),
+        ("key", &differential::rows::keyring::entry()),
     ]);
     let words = "plan --path apps --upsert - --age-identity key -o json";
     let words: Vec<_> = words.split(' ').collect();
@@ -1205,7 +1205,10 @@ fn the_recipients_of_the_target_apply() {
         let target = format!(
             "apiVersion: configbutler.ai/v1alpha3\nkind: GitTarget\nmetadata: {{name: t}}\nspec:\n  path: apps\n  encryption:\n    age:\n      enabled: true\n      recipients: {{publicKeys: [{theirs}], extractFromSecret: {extracts}}}\n"
         );
-        let dir = repository(&[("t.yaml", &target), ("key", &proof::rows::keyring::entry())]);
+        let dir = repository(&[
+            ("t.yaml", &target),
+            ("key", &differential::rows::keyring::entry()),
+        ]);
         let words = format!("plan --target t.yaml --upsert - --write {more}");
         let words: Vec<_> = words.split_whitespace().collect();
         let output = run(dir.path(), &words, &secret);

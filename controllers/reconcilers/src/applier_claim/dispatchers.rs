@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use applier::{Dispatcher, Event, Goal, Handle, Host, Metrics, Order, Progress};
-use board::Directory;
-use branch::BranchHandle;
-use fleet::FleetHandle;
 use futures::future::BoxFuture;
 use kube::{Client, Resource};
 use model::{ClaimKey, Collection, TargetKey};
+use status_store::Directory;
+use supervisor::SupervisorHandle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use writer::BranchHandle;
 
 use super::{Claim, watches};
 use crate::context::Stores;
@@ -38,7 +38,7 @@ pub(crate) struct Starts(mpsc::UnboundedReceiver<Dispatcher>);
 /// The parts of the operator that dispatchers and observers use.
 #[derive(Clone)]
 pub(crate) struct Operator {
-    pub(crate) fleet: FleetHandle,
+    pub(crate) supervisor: SupervisorHandle,
     pub(crate) stores: Stores,
     pub(crate) wakes: Wakes,
     pub(crate) event_recorder: EventRecorder,
@@ -119,18 +119,18 @@ pub(crate) async fn run(Starts(mut starts): Starts, stop: Stop) {
 
 impl Host for Operator {
     fn directory(&self) -> Arc<Directory> {
-        self.fleet.directory().now()
+        self.supervisor.directory().now()
     }
 
     fn writer_of<'a>(&'a self, target: &'a TargetKey) -> BoxFuture<'a, Option<BranchHandle>> {
-        Box::pin(async move { Some(self.fleet.writer_of(target).await.ok()??.handle) })
+        Box::pin(async move { Some(self.supervisor.writer_of(target).await.ok()??.handle) })
     }
 
     fn fences<'a>(
         &'a self,
         target: &'a TargetKey,
     ) -> BoxFuture<'a, Vec<(TargetKey, Collection, String)>> {
-        Box::pin(self.fleet.fences(target))
+        Box::pin(self.supervisor.fences(target))
     }
 
     /// Also wakes the other claims of the applier, one of which may wait for this one to yield.
@@ -163,8 +163,8 @@ impl Host for Operator {
     fn inspection_of<'a>(
         &'a self,
         target: &'a TargetKey,
-    ) -> BoxFuture<'a, Option<Arc<branch::cycle::Inspection>>> {
-        Box::pin(async move { Some(Arc::clone(&self.fleet.mirror_of(target).await?.branch)) })
+    ) -> BoxFuture<'a, Option<Arc<writer::cycle::Inspection>>> {
+        Box::pin(async move { Some(Arc::clone(&self.supervisor.mirror_of(target).await?.branch)) })
     }
 
     fn is_terminating<'a>(
@@ -174,7 +174,7 @@ impl Host for Operator {
     ) -> BoxFuture<'a, Result<bool, String>> {
         Box::pin(async move {
             let mirror = self
-                .fleet
+                .supervisor
                 .mirror_of(target)
                 .await
                 .ok_or("the source cluster is not connected")?;

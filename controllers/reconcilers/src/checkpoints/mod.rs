@@ -88,7 +88,7 @@ pub(crate) async fn run(context: Arc<Context>, drained: CancellationToken) {
     };
     store.context.checkpoints.restored.cancel();
     drained.run_until_cancelled(store.keep(&mut shards)).await;
-    store.context.fleet.checkpoints().advance();
+    store.context.supervisor.checkpoints().advance();
     let last = shards
         .iter_mut()
         .enumerate()
@@ -113,7 +113,7 @@ impl Store {
             .inspect_err(|error| tracing::warn!(lease = name, %error, "cannot read checkpoints"));
         let lease = lease.ok().flatten();
         match lease.as_ref().map(format::decode) {
-            Some(Ok(targets)) => self.context.fleet.checkpoints().restore(targets),
+            Some(Ok(targets)) => self.context.supervisor.checkpoints().restore(targets),
             Some(Err(error)) => {
                 tracing::warn!(lease = name, "ignoring the checkpoints in a Lease: {error}");
             }
@@ -127,7 +127,7 @@ impl Store {
 
     /// Writes the Leases whose checkpoints changed, the one that has waited longest first.
     async fn keep(&self, shards: &mut [Shard]) {
-        let checkpoints = self.context.fleet.checkpoints();
+        let checkpoints = self.context.supervisor.checkpoints();
         let mut queue = VecDeque::new();
         let (mut cleanup_at, mut next_write_at) = (Instant::now(), Instant::now());
         loop {
@@ -165,7 +165,7 @@ impl Store {
 
     /// Writes one Lease, and returns how many bytes that took.
     async fn write(&self, index: usize, shard: &mut Shard, is_last: bool) -> usize {
-        let checkpoints = self.context.fleet.checkpoints();
+        let checkpoints = self.context.supervisor.checkpoints();
         let mut targets = checkpoints.export(|uid| shard_of(uid) == index, is_last);
         if targets.is_empty() && shard.resource_version.is_none() {
             shard.failures = 0;

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use board::{ApplierView, FollowedCommit};
-use branch::applier::ApplierReport;
-use branch::{BranchHandle, BranchMessage};
 use crds::CommitRequest;
 use crds::conditions::Reason;
 use kube::ResourceExt;
 use model::{ClaimKey, CommitId, GitBranchKey, TargetKey};
+use status_store::{ApplierView, FollowedCommit};
 use tokio::time::{Instant, sleep, timeout};
+use writer::applier::ApplierReport;
+use writer::{BranchHandle, BranchMessage};
 
 use super::admission::{self, Admission};
 use super::server::{RETRY_INTERVAL, Server, warn_retrying};
@@ -63,7 +63,7 @@ impl Server {
         let deadline = Instant::now() + APPLY_TIMEOUT;
         let object = NamespacedName::from(target).find(&self.context.stores.git_targets);
         let branch = object.and_then(|target| git_branch_of(&target));
-        let directory = self.context.fleet.directory().now();
+        let directory = self.context.supervisor.directory().now();
         let entry = branch.and_then(|branch| directory.branches.get(&GitBranchKey::from(&branch)));
         let mut reader = entry.map(|entry| entry.view.clone());
         let mut has_asked = false;

@@ -1,8 +1,8 @@
 //! Counts finished CommitRequests.
 
-use board::metrics::{Family, FamilySpec, RegisterError, Registrar};
 use crds::conditions::Reason;
 use prometheus::IntCounter;
+use status_store::metrics::{Family, FamilySpec, RegisterError, Registrar};
 
 use crate::place::NamespacedName;
 

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use branch::save::{Save, SaveOutcome, SaveResult, SaveStatus, SaveWindow};
 use crds::commit_request::{Attach, CommitRequestStatus, WhenNothingToCommit};
 use crds::conditions::{ConditionType, Reason};
 use crds::duration::GoDuration;
 use crds::{CommitRequest, KubeProvider};
-use fleet::BranchWriter;
 use kube::ResourceExt;
 use kube::api::PostParams;
 use model::{Author, Identity, Millis, TargetKey, TypeId, Uid};
+use supervisor::BranchWriter;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
+use writer::save::{Save, SaveOutcome, SaveResult, SaveStatus, SaveWindow};
 
 use super::Origin;
 use super::admission::{self, Admission};
@@ -197,7 +197,7 @@ impl Server {
         sleep_until(moment).await;
         while timeout(
             RETRY_INTERVAL,
-            self.context.fleet.accepted_before(target, moment),
+            self.context.supervisor.accepted_before(target, moment),
         )
         .await
         .is_err()
@@ -212,7 +212,7 @@ impl Server {
     /// Hands the save to its branch writer, and to that writer's successor if it ends without an outcome. Returns early
     /// when the process stops: the next one resumes the request.
     async fn follow(&self, request: &mut CommitRequest, mut save: Save, mut deadline: Millis) {
-        while let Ok(writer) = self.context.fleet.writer_of(&save.target).await {
+        while let Ok(writer) = self.context.supervisor.writer_of(&save.target).await {
             if let Some(writer) = writer
                 && writer.handle.save(save.clone()).await.is_ok()
             {
@@ -311,7 +311,7 @@ impl Server {
             outcome.result,
             SaveResult::NoWindow | SaveResult::WindowMismatch
         ) && outcome.commit.is_none()
-            && let Some(collection) = self.context.fleet.interrupted_watch(target).await
+            && let Some(collection) = self.context.supervisor.interrupted_watch(target).await
         {
             outcome.result = SaveResult::Failed(format!(
                 "no edit was found, but the watch on {collection} is not running; check the GitTarget's conditions and create a new request"

@@ -1,11 +1,11 @@
 //! The status of a CommitRequest. Pure.
 
-use branch::save::{SaveOutcome, SaveResult};
 use crds::CommitRequest;
 use crds::commit_request::{CatchUp, CommitRequestStatus};
 use crds::conditions::{ConditionType, Reason};
 use model::{BranchName, Millis};
 use policy::ConditionStatus::{self, False, True, Unknown};
+use writer::save::{SaveOutcome, SaveResult};
 
 use crate::convert::conditions;
 

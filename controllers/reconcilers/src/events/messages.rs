@@ -1,12 +1,12 @@
 //! Decides which changes become Events, and words them. Pure.
 
-use branch::{DropReason, Dropped, Occurrence};
 use crds::GitBranch;
 use crds::conditions::Reason;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
 use model::{GitBranchKey, Uid};
+use writer::{DropReason, Dropped, Occurrence};
 
 use super::PendingEvent;
 use crate::convert::conditions;

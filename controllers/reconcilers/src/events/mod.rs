@@ -67,7 +67,7 @@ impl EventRecorder {
 
 #[cfg(test)]
 mod tests {
-    use board::metrics::Registrar;
+    use status_store::metrics::Registrar;
 
     use super::*;
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use branch::BranchIdentity;
 use crds::GitBranch;
-use fleet::BranchOrder;
 use kube::Api;
 use model::{BranchName, GitBranchKey, GitProviderKey};
+use supervisor::BranchOrder;
+use writer::BranchIdentity;
 
 use super::Memory;
 use super::decide::{Decision, Step};
@@ -40,7 +40,10 @@ pub(super) async fn apply(
         Step::LetGo => {
             // No writer is running, so nothing will publish what an earlier process left.
             if let Some(uid) = place::uid(observed.object.as_ref()) {
-                context.fleet.forget_branch(&observed.key, &uid).await?;
+                context
+                    .supervisor
+                    .forget_branch(&observed.key, &uid)
+                    .await?;
             }
             return finalizer(context, &api, &observed.object, false).await;
         }
@@ -93,7 +96,7 @@ pub(super) async fn drain(
 ) -> Result<(), Failure> {
     // Right after the request the directory may not list a writer that is still starting.
     let known_to_follow = memory.retired || !memory.kept;
-    if known_to_follow && !context.fleet.runs_branch(key) {
+    if known_to_follow && !context.supervisor.runs_branch(key) {
         context
             .registry
             .ask(ClaimRequest::Released(key.clone()))
@@ -101,7 +104,7 @@ pub(super) async fn drain(
         (memory.kept, memory.retired) = (false, false);
         return Ok(());
     }
-    context.fleet.retire_branch(key).await?;
+    context.supervisor.retire_branch(key).await?;
     memory.retired = true;
     Ok(())
 }
@@ -115,10 +118,10 @@ pub(super) async fn keep(
     let Some(order) = order(context, observed, eligibility) else {
         return Ok(());
     };
-    context.fleet.keep_branch(order).await?;
+    context.supervisor.keep_branch(order).await?;
     (memory.kept, memory.retired) = (true, false);
     if observed.request.is_some() {
-        context.fleet.refresh(&observed.key).await?;
+        context.supervisor.refresh(&observed.key).await?;
     }
     Ok(())
 }
@@ -130,7 +133,7 @@ async fn keep_signing(context: &Context, observed: &Observed) -> Result<(), Fail
         return Ok(());
     };
     let signing = signing::order(&context.client, place, provider);
-    context.fleet.sign(&observed.key, signing).await?;
+    context.supervisor.sign(&observed.key, signing).await?;
     Ok(())
 }
 
@@ -138,7 +141,10 @@ async fn keep_signing(context: &Context, observed: &Observed) -> Result<(), Fail
 async fn keep_protected(context: &Context, observed: &Observed) -> Result<(), Failure> {
     if let Some(Ok(journal_key)) = &observed.journal_key {
         let journal_key = journal_key.clone();
-        context.fleet.protect(&observed.key, journal_key).await?;
+        context
+            .supervisor
+            .protect(&observed.key, journal_key)
+            .await?;
     }
     Ok(())
 }

@@ -1,13 +1,13 @@
-//! Decides the conditions of a GitBranch and the action for the fleet. Pure.
+//! Decides the conditions of a GitBranch and the action for the supervisor. Pure.
 
 use std::time::Duration;
 
-use board::{BranchView, JournalState, Publication, PublicationErrorKind};
 use crds::conditions::{ConditionType, Reason};
 use crds::git_branch::GitBranchStatus;
 use kube::ResourceExt;
 use policy::conditions::PROGRESSING;
 use policy::{ClaimState, ConditionSet, ConditionStatus, Summary, Verdict};
+use status_store::{BranchView, JournalState, Publication, PublicationErrorKind};
 
 use super::eligibility::{self, Eligibility};
 use super::observe::Observed;

@@ -98,7 +98,7 @@ impl GitBranches {
             .await?;
         if state != ClaimState::GivesUp {
             if let Some(uid) = &memory.uid {
-                self.0.fleet.forget_branch(key, uid).await?;
+                self.0.supervisor.forget_branch(key, uid).await?;
             }
             self.0.push_notices.forget(key);
             return Ok(Next::Forget);

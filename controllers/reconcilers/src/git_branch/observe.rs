@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use board::BranchView;
 use crds::{GitBranch, GitProvider};
 use model::{GitBranchKey, Millis};
 use policy::{ClaimState, Consumer};
 use sops::JournalKey;
+use status_store::BranchView;
 
 use super::Memory;
 use super::eligibility::Eligibility;
@@ -134,7 +134,7 @@ pub(super) async fn journal_key(
 
 /// Reads the writer's view last, so that the decision uses the most recent one.
 pub(super) fn writer(context: &Context, observed: &mut Observed, memory: &Memory) {
-    let directory = context.fleet.directory().now();
+    let directory = context.supervisor.directory().now();
     observed.view = directory
         .branches
         .get(&observed.key)

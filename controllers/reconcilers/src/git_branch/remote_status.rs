@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use board::{BranchView, ParentState, ProvedBy};
 use crds::git_branch::{GitBranchStatus, Parent, Remote, VerifiedBy};
 use model::{CommitId, RepositoryId};
 use policy::RemoteProof;
 use policy::status_floor::{self, FloorDecision};
+use status_store::{BranchView, ParentState, ProvedBy};
 
 use super::observe::Observed;
 use crate::convert::times;

@@ -63,7 +63,10 @@ async fn evict_recovered(context: &Context, observed: &Observed) -> Result<(), F
     if ready.is_some_and(|ready| ready.reason == Reason::PushRefused.as_str()) {
         let existing = places(context.stores.targets_on(&observed.place));
         let except = existing.iter().map(TargetKey::from).collect();
-        context.fleet.evict_recovered(&observed.key, except).await?;
+        context
+            .supervisor
+            .evict_recovered(&observed.key, except)
+            .await?;
     }
     Ok(())
 }

@@ -7,9 +7,9 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use crds::GitProvider;
-use fleet::RemoteFactory;
 use model::CommitId;
 use repository::{Advertisement, PushOutcome, PushRequest, Remote, RemoteError, Retry, Store};
+use supervisor::RemoteFactory;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -23,7 +23,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// The GitProvider whose Secret is read.
 #[derive(Clone)]
 pub(super) struct Origin {
-    /// Weak, because the context has a handle to the fleet that owns the remote.
+    /// Weak, because the context has a handle to the supervisor that owns the remote.
     pub(super) context: Weak<Context>,
     pub(super) place: NamespacedName,
     pub(super) provider: Arc<GitProvider>,

@@ -1,13 +1,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use board::{
-    BaseView, BranchView, IntakeState, JournalState, ProvedBy, Publication, PublicationErrorKind,
-};
 use crds::{GitBranch, GitProvider};
 use model::{BranchName, CommitId, GitBranchKey, RepositoryUrl};
 use policy::ClaimState;
 use serde_json::{Value, json};
+use status_store::{
+    BaseView, BranchView, IntakeState, JournalState, ProvedBy, Publication, PublicationErrorKind,
+};
 
 use super::decide::{Decision, Step, decide};
 use super::eligibility::{Eligibility, eligibility, question};
@@ -393,7 +393,7 @@ fn the_remote_is_published_at_once_and_then_once_a_minute() {
 #[test]
 fn a_parent_that_is_back_is_reported_until_what_was_held_is_out() {
     let mut recovering = view(Publication::Healthy);
-    recovering.pending.push(board::PendingView {
+    recovering.pending.push(status_store::PendingView {
         target: model::TargetKey::from(&place("team-a/apps")),
         objects: 3,
         since: NOW,

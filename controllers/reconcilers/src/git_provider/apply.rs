@@ -1,4 +1,4 @@
-//! Writes the status of a GitProvider. It asks nothing of the fleet: its GitBranches do.
+//! Writes the status of a GitProvider. It asks nothing of the supervisor: its GitBranches do.
 
 use super::decide::Decision;
 use super::observe::Observed;

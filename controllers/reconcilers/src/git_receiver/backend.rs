@@ -73,12 +73,12 @@ impl Backend for ReceiverBackend {
 
     async fn notify(&self, push: &Push) -> Routed {
         let context = &self.0;
-        let directory = context.fleet.directory().now();
+        let directory = context.supervisor.directory().now();
         let mut is_woken = false;
         for (key, writer) in &directory.branches {
             if push.is_to_branch(&writer.repository, &writer.branch) {
-                // If the fleet has stopped, so does the process, and the next one reads every branch.
-                let _stopped = context.fleet.push_notice(key).await;
+                // If the supervisor has stopped, so does the process, and the next one reads every branch.
+                let _stopped = context.supervisor.push_notice(key).await;
                 push_notice::record(context, key, &writer.repository).await;
                 is_woken = true;
             }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crds::{GitTarget, KubeProvider};
-use fleet::MirrorOrder;
 use model::{
     BranchName, FolderPath, GitBranchKey, KubeProviderKey, Namespace, RepositoryId, Scope,
     TargetKey,
@@ -13,6 +12,7 @@ use policy::grants::{admit_source, admit_writer};
 use policy::overlap::path_conflicts;
 use policy::{Admission, PathClaim, TargetProblem};
 use source::RuleDeclaration;
+use supervisor::MirrorOrder;
 
 use super::observe::{Candidate, Observed, candidate};
 use super::{config, coordination};

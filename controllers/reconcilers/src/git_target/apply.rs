@@ -1,4 +1,4 @@
-//! Writes the status of a GitTarget and tells the fleet what to mirror.
+//! Writes the status of a GitTarget and tells the supervisor what to mirror.
 
 use kube::{Api, Resource};
 
@@ -68,22 +68,22 @@ async fn bring_about(
     match &decision.mirror {
         Mirror::Unchanged => {}
         Mirror::Start(order) => {
-            context.fleet.mirror((**order).clone()).await?;
+            context.supervisor.mirror((**order).clone()).await?;
             memory.generation = order.generation;
             memory.order = Some((**order).clone());
         }
         Mirror::Stop => {
-            context.fleet.withdraw(&observed.key).await?;
+            context.supervisor.withdraw(&observed.key).await?;
             memory.order = None;
         }
     }
     if decision.evict {
-        context.fleet.evict(&observed.key).await?;
+        context.supervisor.evict(&observed.key).await?;
     }
     if let (true, Some(order)) = (decision.ls_remote, &memory.order) {
-        context.fleet.acknowledge_gaps(&observed.key).await?;
-        context.fleet.refresh(&order.branch).await?;
-        context.fleet.resync(&observed.key, None).await?;
+        context.supervisor.acknowledge_gaps(&observed.key).await?;
+        context.supervisor.refresh(&order.branch).await?;
+        context.supervisor.resync(&observed.key, None).await?;
     }
     // A request that has been served must not delay the next one.
     let wanted = super::gates::target_view(observed).map(|view| &view.resync_needed);
@@ -93,7 +93,7 @@ async fn bring_about(
     });
     for collection in &decision.resync {
         context
-            .fleet
+            .supervisor
             .resync(&observed.key, Some(collection.clone()))
             .await?;
         memory.resynced.insert(collection.clone(), observed.now);

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use branch::commit_message::{MessageTemplates, Sources};
-use branch::{CommitWindow, TargetConfig};
 use crds::GitTarget;
 use crds::git_target::PruneMode;
 use manifests::Placement;
 use model::{FolderPath, Millis, Sensitivity, TargetKey};
+use writer::commit_message::{MessageTemplates, Sources};
+use writer::{CommitWindow, TargetConfig};
 
 /// Default idle timeout of a commit window.
 const DEFAULT_IDLE: Millis = 5_000;

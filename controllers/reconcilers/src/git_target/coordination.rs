@@ -1,10 +1,10 @@
 //! What a GitTarget takes from the applier claim that it names: its settings and `ApplierClaimReady`. Pure.
 
-use branch::applier::Coordination;
 use crds::conditions::{ConditionType, Reason};
 use crds::git_target::OnRefusal;
 use policy::conditions::STALLED;
 use policy::{ConditionSet, Verdict};
+use writer::applier::Coordination;
 
 use super::observe::Observed;
 use super::sharing;

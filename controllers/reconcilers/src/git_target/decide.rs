@@ -1,13 +1,13 @@
-//! Decides the conditions of a GitTarget and the action for the fleet. Pure.
+//! Decides the conditions of a GitTarget and the action for the supervisor. Pure.
 
 use std::time::Duration;
 
-use board::{StreamState, TargetStreams};
 use crds::conditions::Reason;
 use crds::git_target::{GitTargetStatus, PruneMode, Retention, Streams};
-use fleet::MirrorOrder;
 use model::{Collection, Millis};
 use policy::{ConditionSet, ReadyGate, SourceGate, Summary, TargetProblem, TargetReadiness};
+use status_store::{StreamState, TargetStreams};
+use supervisor::MirrorOrder;
 
 use super::observe::Observed;
 use super::{admission, coordination, deletions, gates, layout, owned, sharing};
@@ -22,7 +22,7 @@ pub(super) const RESYNC_TIMEOUT: Millis = 30_000;
 #[derive(Debug, PartialEq)]
 pub(super) struct Decision {
     pub(super) status: GitTargetStatus,
-    /// What to ask of the fleet.
+    /// What to ask of the supervisor.
     pub(super) mirror: Mirror,
     /// Whether its writes are dropped if the host refuses them, because it is being deleted or has no grant.
     pub(super) evict: bool,
@@ -33,7 +33,7 @@ pub(super) struct Decision {
     pub(super) next: Duration,
 }
 
-/// What to ask of the fleet.
+/// What to ask of the supervisor.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Mirror {
     /// Leave it as it is.
@@ -184,7 +184,7 @@ fn readiness(
             SourceGate::NotChecked
         },
         streams: match gates::streams(observed, rules) {
-            // The board does not yet reflect an order that is being sent now.
+            // The status store does not yet reflect an order that is being sent now.
             policy::StreamGate::Streams { .. } | policy::StreamGate::NothingServed if !answered => {
                 policy::StreamGate::NotStarted
             }
@@ -270,7 +270,7 @@ fn counted(current: &TargetStreams) -> Streams {
     }
 }
 
-fn retention(kept: &board::Retention) -> Option<Retention> {
+fn retention(kept: &status_store::Retention) -> Option<Retention> {
     Some(Retention {
         mode: PruneMode::from_word(&kept.mode)?,
         retained_documents: i32::try_from(kept.total()).unwrap_or(i32::MAX),

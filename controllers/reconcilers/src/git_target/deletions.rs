@@ -1,9 +1,9 @@
 //! Reports deletions that may have been missed, or that a restart would miss. Pure.
 
-use board::Unobserved;
 use crds::conditions::{ConditionType, Reason};
 use crds::git_target::UnobservedDeletions;
 use policy::{ConditionSet, ConditionStatus, Summary};
+use status_store::Unobserved;
 
 use super::gates;
 use super::observe::Observed;

@@ -1,14 +1,14 @@
 //! Derives the gates of a GitTarget from the views of its branch writer and source. Pure.
 
-use board::{
-    ApiHealth, CollectionProgress, FolderState, IntakeState, Publication, PublicationErrorKind,
-    RuleResolution, StreamState, TargetView,
-};
 use crds::conditions::Reason;
 use model::{Refusal, RefusalCode};
 use policy::{
     EncryptionGate, EncryptionProblem, FirstReplay, Outage, OutageCause, PathGate, ReadyGate,
     RenderGate, SourceGate, StreamGate, StreamTrouble,
+};
+use status_store::{
+    ApiHealth, CollectionProgress, FolderState, IntakeState, Publication, PublicationErrorKind,
+    RuleResolution, StreamState, TargetView,
 };
 
 use super::observe::Observed;
@@ -92,7 +92,7 @@ pub(super) fn source(observed: &Observed) -> SourceGate {
 }
 
 /// Returns the streams of the current order, ignoring those of older ones.
-pub(super) fn current_streams(observed: &Observed) -> Option<&board::TargetStreams> {
+pub(super) fn current_streams(observed: &Observed) -> Option<&status_store::TargetStreams> {
     let streams = observed
         .source_view
         .as_deref()?

@@ -1,8 +1,8 @@
 //! The layout of a GitTarget's folder, and when it was first seen. Pure.
 
-use board::LayoutView;
 use crds::git_target::{PlacementMode, PlacementStatus};
 use model::Layout;
+use status_store::LayoutView;
 
 use super::gates;
 use super::observe::Observed;

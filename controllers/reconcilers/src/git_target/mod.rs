@@ -24,8 +24,8 @@ pub use config::{kustomize, placement, prune};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use fleet::MirrorOrder;
 use model::{Collection, Millis, TargetKey, Uid};
+use supervisor::MirrorOrder;
 
 use self::encryption::Prepared;
 use crate::context::Context;
@@ -41,7 +41,7 @@ pub(crate) struct GitTargets(pub(crate) Arc<Context>);
 pub(crate) struct Memory {
     /// The UID of the object that this state belongs to.
     uid: Option<Uid>,
-    /// The last order sent to the fleet; `None` before the first one and after a stop.
+    /// The last order sent to the supervisor; `None` before the first one and after a stop.
     order: Option<MirrorOrder>,
     /// Counts the orders.
     generation: u64,
@@ -61,7 +61,7 @@ impl Kind for GitTargets {
         memory: &mut Memory,
     ) -> Result<Next, Failure> {
         let Some(object) = place.find(&self.0.stores.git_targets) else {
-            self.0.fleet.evict(&TargetKey::from(place)).await?;
+            self.0.supervisor.evict(&TargetKey::from(place)).await?;
             self.0.observers.stop(&TargetKey::from(place));
             return Ok(Next::Forget);
         };
@@ -110,7 +110,7 @@ impl GitTargets {
         memory: &mut Memory,
     ) -> Result<(), Failure> {
         if memory.uid.is_some() {
-            self.0.fleet.evict(&TargetKey::from(place)).await?;
+            self.0.supervisor.evict(&TargetKey::from(place)).await?;
         }
         self.0.observers.stop(&TargetKey::from(place));
         let generation = memory.generation;

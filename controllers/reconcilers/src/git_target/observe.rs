@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use applier::observer::{Clients, Findings, Subject};
-use board::{BranchView, SourceView};
 use crds::{GitBranch, GitTarget, KubeProvider};
-use fleet::MirrorOrder;
 use model::{
     BranchName, Collection, FolderPath, GitBranchKey, KubeProviderKey, Millis, RepositoryId,
     Sensitivity, TargetKey,
 };
 use policy::Consumer;
+use status_store::{BranchView, SourceView};
+use supervisor::MirrorOrder;
 
 use super::encryption::Prepared;
 use super::{Memory, admission, sharing};
@@ -49,7 +49,7 @@ pub(super) struct Observed {
     pub(super) source_view: Option<Arc<SourceView>>,
     /// Why the target's checkpoints are not being stored.
     pub(super) checkpoint_error: Option<String>,
-    /// What the fleet was last asked for.
+    /// What the supervisor was last asked for.
     pub(super) order: Option<MirrorOrder>,
     pub(super) generation: u64,
     pub(super) resynced: BTreeMap<Collection, Millis>,
@@ -91,7 +91,7 @@ pub(super) fn observe(
         let place = NamespacedName::of(sibling.as_ref())?;
         Some(candidate(stores, &place, sibling))
     });
-    let directory = context.fleet.directory().now();
+    let directory = context.supervisor.directory().now();
     let branch = subject
         .branch_place
         .as_ref()

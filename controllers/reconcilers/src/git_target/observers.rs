@@ -86,7 +86,7 @@ impl Observers {
         Some((ApplierLookup(lookup), findings))
     }
 
-    /// Tells a target's observer what the fleet and the status know about the folder.
+    /// Tells a target's observer what the supervisor and the status know about the folder.
     pub(super) fn confirm(&self, target: &TargetKey, sharing: Option<&Sharing>) {
         if let Some((_, lookup)) = self.handles().get(target) {
             lookup.0.confirm(sharing);

@@ -1,8 +1,8 @@
 //! Points from the conditions and Events of a target to the command that explains its refusals.
 
-use board::{FolderState, MAX_EXPLAINED, TargetView};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use model::TargetKey;
+use status_store::{FolderState, MAX_EXPLAINED, TargetView};
 
 /// Kubernetes rejects a longer message of a condition.
 const MAX_MESSAGE: usize = 32_768;

@@ -1,15 +1,15 @@
 //! Whether a GitTarget shares its folder with an applier, and what its status says about that. Pure.
 
 use applier::observer::{Findings, Found};
-use board::{SharedView, TargetView};
-use branch::applier::RecordedState;
-use branch::observation::ApplierState;
 use crds::GitTarget;
 use crds::applier_claim::Leftover;
 use crds::conditions::{ConditionType, Reason};
 use crds::git_target::{self as crd, AppliedBy, DetectedApplier, FolderApplier, GitTargetStatus};
 use model::{Applier, ApplierKind, ApplierOwner, CommitId, FolderPath, Sharing};
 use policy::{ConditionSet, ConditionStatus, Summary, Verdict};
+use status_store::{SharedView, TargetView};
+use writer::applier::RecordedState;
+use writer::observation::ApplierState;
 
 use super::gates;
 use super::observe::Observed;

@@ -2,13 +2,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use board::{
-    ApiHealth, BranchView, CollectionProgress, FolderState, IntakeState, JournalState, LayoutView,
-    Publication, PublicationErrorKind, RuleResolution, SourceView, StreamState, StreamView,
-    TargetStreams, TargetView,
-};
 use crds::{GitBranch, GitTarget, KubeProvider, WatchRule};
-use fleet::TargetEncryption;
 use manifests::placement::TypeKey;
 use model::{
     Actor, BranchName, Collection, CommitId, FolderPath, GitBranchKey, Layout, Refusal,
@@ -17,6 +11,12 @@ use model::{
 };
 use policy::{EncryptionGate, EncryptionProblem};
 use serde_json::{Value, json};
+use status_store::{
+    ApiHealth, BranchView, CollectionProgress, FolderState, IntakeState, JournalState, LayoutView,
+    Publication, PublicationErrorKind, RuleResolution, SourceView, StreamState, StreamView,
+    TargetStreams, TargetView,
+};
+use supervisor::TargetEncryption;
 
 mod sharing;
 

@@ -1,9 +1,9 @@
-//! Writes the status of a KubeProvider and tells the fleet whether its source runs.
+//! Writes the status of a KubeProvider and tells the supervisor whether its source runs.
 
 use std::time::Duration;
 
-use fleet::SourceOrder;
 use kube::Api;
+use supervisor::SourceOrder;
 
 use super::Memory;
 use super::decide::Decision;
@@ -56,7 +56,7 @@ pub(super) async fn apply(
     if decision.usable {
         keep(context, observed, memory).await?;
     } else {
-        context.fleet.drop_source(&observed.key).await?;
+        context.supervisor.drop_source(&observed.key).await?;
         context.kube_clients.remove(&observed.place);
         memory.stamp = None;
     }
@@ -102,7 +102,7 @@ async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Re
         stamp: stamp.to_owned(),
         connection: connection.with_audit_route(resolver, route.to_string()),
     };
-    context.fleet.keep_source(order).await?;
+    context.supervisor.keep_source(order).await?;
     if memory.stamp.as_deref() != Some(stamp) {
         context.kube_clients.set(&observed.place, client.clone());
         let targets = places(context.stores.targets_through(&observed.place));

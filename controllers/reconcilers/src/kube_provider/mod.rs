@@ -28,7 +28,7 @@ pub(crate) struct KubeProviders(pub(crate) Arc<Context>);
 /// In-memory state kept between reconciles of one object.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
-    /// The connection that the fleet was given.
+    /// The connection that the supervisor was given.
     stamp: Option<String>,
 }
 
@@ -43,7 +43,7 @@ impl Kind for KubeProviders {
     ) -> Result<Next, Failure> {
         let Some(object) = place.find(&self.0.stores.kube_providers) else {
             self.0
-                .fleet
+                .supervisor
                 .drop_source(&KubeProviderKey::from(place))
                 .await?;
             self.0.kube_clients.remove(place);

@@ -30,7 +30,7 @@ pub(super) struct Observed {
 pub(super) enum Connection {
     /// By the operator's own identity.
     InCluster { stamp: String },
-    /// By a kubeconfig that was checked; the client is made from it when the fleet has none yet.
+    /// By a kubeconfig that was checked; the client is made from it when the supervisor has none yet.
     KubeConfig {
         stamp: String,
         config: Box<Kubeconfig>,

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use branch::SigningKey;
 use crds::GitProvider;
-use fleet::{BranchSigning, SigningSource};
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::PostParams;
 use kube::{Api, Client};
 use repository::SigningKeyError;
+use supervisor::{BranchSigning, SigningSource};
+use writer::SigningKey;
 
 use crate::context::Context;
 use crate::failure::Failure;

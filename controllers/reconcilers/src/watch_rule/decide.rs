@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use board::{RuleResolution, StreamState, StreamView};
 use crds::conditions::{ConditionType, Reason};
 use crds::watch_rule::{RuleStreams, WatchRuleStatus};
 use model::Collection;
 use policy::grants::admit_source;
 use policy::{Admission, ConditionSet, ConditionStatus, Summary, Verdict};
+use status_store::{RuleResolution, StreamState, StreamView};
 
 use super::Rule;
 use super::observe::Observed;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use board::TargetStreams;
 use crds::{GitTarget, KubeProvider};
 use model::{KubeProviderKey, Millis, RuleKey, TargetKey};
 use policy::Consumer;
+use status_store::TargetStreams;
 
 use super::Rule;
 use crate::context::{Context, fresh_request, kube_provider_of};
@@ -40,7 +40,7 @@ pub(super) fn observe(context: &Context, key: RuleKey, object: Rule) -> Observed
     let consumer = target_place
         .as_ref()
         .map(|place| grants::consumer(place, stores.namespace_of(place).as_deref()));
-    let directory = context.fleet.directory().now();
+    let directory = context.supervisor.directory().now();
     let source = provider_place
         .as_ref()
         .and_then(|place| directory.sources.get(&KubeProviderKey::from(place)));

@@ -1,10 +1,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use board::{RuleResolution, StreamState, StreamView, TargetStreams};
 use crds::{GitTarget, KubeProvider, WatchRule};
 use model::{Collection, RuleKey, Scope, Selector, TypeId};
 use serde_json::{Value, json};
+use status_store::{RuleResolution, StreamState, StreamView, TargetStreams};
 
 use super::decide::decide;
 use super::observe::Observed;

@@ -1,24 +1,24 @@
-//! The reconcilers with a real fleet, a real API server and a real Git host: objects are applied in any
+//! The reconcilers with a real supervisor, a real API server and a real Git host: objects are applied in any
 //! order, and every wrong thing says so and recovers by itself.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use board::DirectoryWriter;
-use board::metrics::Registrar;
-use branch::SystemClock;
-use fleet::Fleet;
 use kube::Client;
 use kube::config::{Config, KubeConfigOptions, Kubeconfig};
 use policy::InClusterConsent;
 use reconcilers::{KubeConfigPolicy, Reconcilers, Settings, Stop};
 use repository::{Limits, ProxyPolicy};
 use serde_json::Value;
+use status_store::DirectoryWriter;
+use status_store::metrics::Registrar;
+use supervisor::Supervisor;
 use testkit::{Access, ControlPlane, GitServer, Kubectl, wait};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use writer::SystemClock;
 
 /// A control plane with our kinds, a Git host, and the operator's controllers between them.
 struct Stage {
@@ -32,7 +32,7 @@ struct Stage {
 
 struct Operator {
     runtime: Runtime,
-    fleet: JoinSet<()>,
+    supervisor: JoinSet<()>,
     reconcilers: JoinSet<()>,
     stop: Stop,
 }
@@ -41,7 +41,7 @@ impl Drop for Operator {
     fn drop(&mut self) {
         self.stop.orders.cancel();
         self.runtime
-            .block_on(async { while self.fleet.join_next().await.is_some() {} });
+            .block_on(async { while self.supervisor.join_next().await.is_some() {} });
         self.stop.reports.cancel();
         self.runtime
             .block_on(async { while self.reconcilers.join_next().await.is_some() {} });
@@ -176,25 +176,25 @@ impl Operator {
         let _installed = rustls::crypto::ring::default_provider().install_default();
         let runtime = Runtime::new()?;
         let stop = Stop::default();
-        let (mut fleet_tasks, mut reconciler_tasks) = (JoinSet::new(), JoinSet::new());
+        let (mut supervisor_tasks, mut reconciler_tasks) = (JoinSet::new(), JoinSet::new());
         let kubeconfig = Kubeconfig::from_yaml(&control_plane.admin().text()?)?;
         runtime.block_on(async {
             let config =
                 Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
             let client = Client::try_from(config)?;
-            let clock: Arc<dyn branch::Clock> = Arc::new(SystemClock::start());
+            let clock: Arc<dyn writer::Clock> = Arc::new(SystemClock::start());
             let (occurrences, announced) = mpsc::channel(64);
             let directory = DirectoryWriter::new();
             let mut registrar = Registrar::new("test");
             let reader = directory.reader();
-            let (fleet, handle) = Fleet::new(
-                fleet::Settings {
+            let (supervisor, handle) = Supervisor::new(
+                supervisor::Settings {
                     data_dir: data.to_owned(),
                     branch: branch_settings(),
                     source: source::Settings::documented(model::Sensitivity::default(), Vec::new()),
                     clock: Arc::clone(&clock),
                     occurrences,
-                    branch_metrics: branch::metrics::Metrics::register(&mut registrar, &reader)?,
+                    branch_metrics: writer::metrics::Metrics::register(&mut registrar, &reader)?,
                     source_metrics: source::Metrics::register(&mut registrar, &reader)?,
                     recorder: None,
                     shutdown_budget: Duration::from_secs(10),
@@ -204,13 +204,13 @@ impl Operator {
             let settings = settings();
             let reconcilers =
                 Reconcilers::new(client, handle, settings, clock, announced, &mut registrar)?;
-            fleet_tasks.spawn(fleet.run(stop.orders.clone()));
+            supervisor_tasks.spawn(supervisor.run(stop.orders.clone()));
             reconciler_tasks.spawn(reconcilers.run(stop.clone()));
             anyhow::Ok(())
         })?;
         Ok(Self {
             runtime,
-            fleet: fleet_tasks,
+            supervisor: supervisor_tasks,
             reconcilers: reconciler_tasks,
             stop,
         })
@@ -239,8 +239,8 @@ fn settings() -> Settings {
     }
 }
 
-fn branch_settings() -> branch::Settings {
-    branch::Settings {
+fn branch_settings() -> writer::Settings {
+    writer::Settings {
         buffer_limit: 8 << 20,
         item_charge: 1024,
         push_cooldown: 0,

@@ -13,37 +13,46 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("policy", &["model"]),
     ("sops", &["model"]),
     ("yaml", &[]),
-    ("gotemplate", &[]),
+    ("templates", &[]),
     ("manifests", &["model", "sops", "yaml"]),
     ("repository", &["model"]),
-    ("board", &["model"]),
+    ("status-store", &["model"]),
     ("serving", &[]),
-    ("receiver", &["model", "board", "serving"]),
-    ("machine", &["model", "manifests", "gotemplate", "board"]),
+    ("receiver", &["model", "status-store", "serving"]),
+    (
+        "writer-state",
+        &["model", "manifests", "templates", "status-store"],
+    ),
     // `sops` for sensitive content in the journal.
     (
-        "branch",
+        "writer",
         &[
             "model",
             "sops",
             "manifests",
             "repository",
-            "board",
-            "machine",
+            "status-store",
+            "writer-state",
         ],
     ),
-    ("attribution", &["model", "board"]),
-    ("audit", &["model", "board", "attribution", "serving"]),
-    ("source", &["model", "policy", "board", "attribution"]),
+    ("attribution", &["model", "status-store"]),
+    (
+        "audit",
+        &["model", "status-store", "attribution", "serving"],
+    ),
+    (
+        "source",
+        &["model", "policy", "status-store", "attribution"],
+    ),
     // `manifests` for the catalog of kinds that a source hands to a branch writer.
     (
-        "fleet",
-        &["model", "manifests", "board", "branch", "source"],
+        "supervisor",
+        &["model", "manifests", "status-store", "writer", "source"],
     ),
     ("crds", &[]),
     (
         "applier",
-        &["model", "manifests", "board", "branch", "crds"],
+        &["model", "manifests", "status-store", "writer", "crds"],
     ),
     (
         "reconcilers",
@@ -54,36 +63,36 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "policy",
             "attribution",
             "crds",
-            "board",
-            "branch",
+            "status-store",
+            "writer",
             "source",
             "repository",
             "receiver",
-            "fleet",
+            "supervisor",
             "applier",
         ],
     ),
     ("aggregation", &["serving"]),
-    ("views", &["model", "board", "aggregation"]),
+    ("views", &["model", "status-store", "aggregation"]),
     (
         "preview",
         &[
             "model",
             "manifests",
-            "machine",
-            "board",
-            "branch",
-            "fleet",
+            "writer-state",
+            "status-store",
+            "writer",
+            "supervisor",
             "views",
         ],
     ),
     ("apiservice", &["model"]),
     (
-        "offline",
+        "cli",
         &[
             "model",
             "manifests",
-            "machine",
+            "writer-state",
             "sops",
             "crds",
             "source",
@@ -94,7 +103,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "gitops-reverser",
         &[
-            "offline",
+            "cli",
             "receiver",
             "model",
             "manifests",
@@ -103,10 +112,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "attribution",
             "audit",
             "repository",
-            "board",
-            "branch",
+            "status-store",
+            "writer",
             "source",
-            "fleet",
+            "supervisor",
             "reconcilers",
             "crds",
             "aggregation",
@@ -131,7 +140,7 @@ const SPEAK_KUBERNETES: &[&str] = &[
 ];
 
 /// Crates that decide and therefore reach nothing that acts.
-const PURE: &[&str] = &["model", "policy", "sops", "manifests", "yaml", "gotemplate"];
+const PURE: &[&str] = &["model", "policy", "sops", "manifests", "yaml", "templates"];
 
 /// Libraries that draw randomness themselves, with the one pure crate that may use each. `age` makes the
 /// ephemeral keys of a wrapped data key; what it reaches is its own affair.
@@ -356,13 +365,15 @@ fn a_library_that_draws_randomness_itself_has_one_user() {
     }
 }
 
-/// `board` has channels beside its plain values, so only the direct dependencies are checked: the compiler keeps
+/// `status_store` has channels beside its plain values, so only the direct dependencies are checked: the compiler keeps
 /// the machine from naming any other crate.
 #[test]
 fn the_state_machine_uses_no_runtime_client_network_or_clock() {
     let metadata = metadata();
     let packages = metadata.workspace_packages();
-    let machine = packages.iter().find(|one| one.name.as_str() == "machine");
+    let machine = packages
+        .iter()
+        .find(|one| one.name.as_str() == "writer-state");
     for used in &machine.unwrap().dependencies {
         assert!(!IMPURE.contains(&used.name.as_str()), "{}", used.name);
     }
@@ -370,7 +381,7 @@ fn the_state_machine_uses_no_runtime_client_network_or_clock() {
 
 #[test]
 fn pure_crates_call_nothing_that_acts() {
-    for pure in PURE.iter().chain(&["machine"]) {
+    for pure in PURE.iter().chain(&["writer-state"]) {
         for (path, text) in sources(&format!("controllers/{pure}/src")) {
             for call in IMPURE_CALLS {
                 assert!(!text.contains(call), "{} calls {call}", path.display());
@@ -381,7 +392,7 @@ fn pure_crates_call_nothing_that_acts() {
 
 #[test]
 fn the_generic_api_server_knows_no_word_of_our_domain() {
-    let folders = ["apiserver/aggregation/src", "controllers/serving/src"];
+    let folders = ["apiserver/aggregation/src", "apiserver/serving/src"];
     for (path, text) in folders.into_iter().flat_map(sources) {
         let text = text.to_lowercase();
         for word in DOMAIN_WORDS {

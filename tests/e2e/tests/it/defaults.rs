@@ -7,7 +7,7 @@ use crate::commits::next_change;
 
 /// Documents of many kinds as people write them, shared with the tests of `manifests`.
 const DOCUMENTS: &str =
-    include_str!("../../../../controllers/manifests/tests/data/defaults/documents.yaml");
+    include_str!("../../../../controllers/files/manifests/tests/data/defaults/documents.yaml");
 
 /// Follows what the documents hold, except kinds of which the cluster makes objects of its own: ServiceAccounts
 /// and PersistentVolumeClaims.

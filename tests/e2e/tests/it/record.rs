@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use branch::record::{Line, effects_without_content};
-use branch::shell::restart;
 use e2e::stage::{Setting, Stage, TEAM};
+use writer::record::{Line, effects_without_content};
+use writer::shell::restart;
 
 #[test]
 fn the_record_of_a_run_replays_to_the_same_effects() {

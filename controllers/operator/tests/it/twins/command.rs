@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use differential::rows::case::{Case, FOLDER};
+use differential::rows::{Shown, apply_diff, keyring};
 use manifests::plan::Policy;
 use manifests::{Intent, PruneMode};
 use model::{Collection, RepoPath, ResourceId, Scope};
-use proof::rows::case::{Case, FOLDER};
-use proof::rows::{Shown, apply_diff, keyring};
 use serde_json::{Value, json};
 
 use crate::twins::twin::{Tree, Twin, read_tree};

@@ -17,10 +17,10 @@ mod texts;
 mod twin;
 mod writer;
 
-use proof::corpus::{module_texts, trees};
-use proof::rows::table::Effort;
-use proof::rows::{self, Proof, keyring};
-use proof::{built, vectors};
+use differential::corpus::{module_texts, trees};
+use differential::rows::table::Effort;
+use differential::rows::{self, Proof, keyring};
+use differential::{built, vectors};
 use serde_json::Value;
 use sops::EncryptedDocument;
 

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use differential::change::Change;
+use differential::corpus::Text;
+use differential::rng::Rng;
+use differential::rows::case::{Case, FOLDER, Keys, path};
+use differential::rows::objects::{TEAM, catalog};
+use differential::vectors::Vector;
 use manifests::plan::Policy;
 use manifests::{Intent, yaml};
 use model::sanitize::sanitize;
 use model::{FilesInMemory, FolderPath, LiveObject, ServedType, TypeId};
-use proof::change::Change;
-use proof::corpus::Text;
-use proof::rng::Rng;
-use proof::rows::case::{Case, FOLDER, Keys, path};
-use proof::rows::objects::{TEAM, catalog};
-use proof::vectors::Vector;
 use serde_json::Value;
 use source::catalog::exclusion::is_excluded;
 

@@ -5,11 +5,11 @@ use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
 
+use differential::rows::case::Case;
+use differential::rows::objects::Kind;
 use manifests::Intent;
 use manifests::folder::built_in_types;
 use model::{ResourceId, Sensitivity, ServedType, TypeId};
-use proof::rows::case::Case;
-use proof::rows::objects::Kind;
 use serde_json::{Value, json};
 
 /// The files of a tree by their paths.

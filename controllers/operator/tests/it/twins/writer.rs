@@ -3,15 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use board::DirectoryWriter;
-use board::metrics::Registrar;
-use branch::cycle::{Catalogs, GitContext, Keyring};
-use branch::metrics::Metrics;
-use branch::shell::Dependencies;
-use branch::{
-    BranchActor, BranchIdentity, BranchMessage, CommitWindow, HostLimiter, SystemClock,
-    TargetConfig,
-};
+use differential::rows::case::FOLDER;
+use differential::rows::keyring;
 use manifests::plan::{Defaults, Policy};
 use manifests::{Encryption, Intent, TypeCatalog};
 use model::{
@@ -19,12 +12,19 @@ use model::{
     Namespace, ObjectName, Operation, RepositoryUrl, ResourceId, Scope, Selector, Signature,
     Snapshot, TargetKey,
 };
-use proof::rows::case::FOLDER;
-use proof::rows::keyring;
 use repository::{Credential, Endpoint, HostKeyTrust, Limits, ProxyPolicy, Remote, TlsTrust};
+use status_store::DirectoryWriter;
+use status_store::metrics::Registrar;
 use testkit::GitServer;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
+use writer::cycle::{Catalogs, GitContext, Keyring};
+use writer::metrics::Metrics;
+use writer::shell::Dependencies;
+use writer::{
+    BranchActor, BranchIdentity, BranchMessage, CommitWindow, HostLimiter, SystemClock,
+    TargetConfig,
+};
 
 use crate::twins::twin::{Tree, Twin, read_tree};
 
@@ -177,7 +177,7 @@ impl Writer {
                 journal: None,
                 disk_timeout: 30_000,
                 sensitivity: model::Sensitivity::default(),
-                host_limiter: Arc::new(HostLimiter::new(1, branch::host_limiter::LONGEST)),
+                host_limiter: Arc::new(HostLimiter::new(1, writer::host_limiter::LONGEST)),
                 spare: Box::new(|| None),
             },
         );
@@ -196,7 +196,7 @@ impl Writer {
     }
 }
 
-async fn tell(branch: &branch::BranchHandle, target: TargetKey, twin: &Twin, intent: &Intent) {
+async fn tell(branch: &writer::BranchHandle, target: TargetKey, twin: &Twin, intent: &Intent) {
     let deliver = |id: &ResourceId, change| Delivery {
         writer: model::Writer::User,
         target: target.clone(),
@@ -260,14 +260,14 @@ fn config(at: usize, policy: &Policy) -> TargetConfig {
         source_namespaces: std::collections::BTreeSet::new(),
         placement: policy.placement.clone(),
         kustomize: policy.kustomize,
-        wording: branch::commit_message::MessageTemplates::default(),
+        wording: writer::commit_message::MessageTemplates::default(),
         encryption: None,
         suspended: false,
     }
 }
 
-fn settings() -> branch::Settings {
-    branch::Settings {
+fn settings() -> writer::Settings {
+    writer::Settings {
         buffer_limit: 64 << 20,
         item_charge: 1024,
         push_cooldown: 0,

@@ -10,9 +10,9 @@ mod tests;
 use std::sync::Arc;
 
 use crds::GitTarget;
-use fleet::TargetEncryption;
 use manifests::Encryption;
 use policy::{EncryptionGate, EncryptionProblem};
+use supervisor::TargetEncryption;
 
 use self::asked::Asked;
 use self::keys::{Found, Keys};

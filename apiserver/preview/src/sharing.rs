@@ -1,0 +1,19 @@
+//! Prepares the objects of a shared folder as a watch does.
+
+use model::fields::Ownership;
+use model::{DesiredObject, LiveObject};
+use supervisor::Mirror;
+
+/// Attaches the field managers, and marks the object of an applier that is known not to apply the target's folder.
+pub(crate) fn with_owners(
+    mirror: &Mirror,
+    object: DesiredObject,
+    live: &LiveObject,
+) -> DesiredObject {
+    match (&mirror.config.coordination, &mirror.appliers) {
+        (Some(_), Some(appliers)) => {
+            appliers.mark_other(object.with_ownership(&Ownership::of(&live.value)))
+        }
+        _ => object,
+    }
+}

@@ -1,0 +1,387 @@
+//! `gitops-reverser plan`: shows what mirroring the given objects would change in a directory.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write as _;
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use manifests::folder::RecipientSource;
+use manifests::plan::{FileContent, FileEdit, Omission, Rename};
+use manifests::{Decision, EncryptionContext, Folder, Intent, Mode, Outcome, preview};
+use model::{ApplierOwner, FileTree, Namespace, ObjectName, RepoPath, TargetKey};
+use rand::Rng as _;
+use writer_state::compare::without_applied_values;
+
+use super::arguments::{Plan, PlanOutput};
+use super::disk::{Disk, check_folder, unread};
+use super::objects::Types;
+use super::question::{Question, ask};
+use super::report::{
+    self, DecisionReport, EditReport, FolderReport, LayoutReport, LeftOutReport, ObjectReport,
+    PlanReport,
+};
+use super::{Problem, Verdict, complain, print};
+
+pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
+    let question = ask(arguments)?;
+    check_folder(&arguments.repository).map_err(|problem| format!("--repository {problem}"))?;
+    let policy = &question.policy;
+    let disk = Disk::read(&arguments.repository)?;
+    let mut folder = Folder::new(policy.folder.clone());
+    let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
+    let encryption_context = question
+        .encryption
+        .as_ref()
+        .map(|encryption| EncryptionContext {
+            encryption,
+            random: &mut random,
+            now: now(),
+        });
+    let intents = &intents(&question, &mut folder, disk.tree())?;
+    // What is shown is what is written: one plan serves both.
+    let mode = Mode::Explain;
+    let outcome = manifests::plan(
+        &mut folder,
+        disk.tree(),
+        intents,
+        policy,
+        mode,
+        encryption_context,
+    )
+    .map_err(unread)?;
+    let mut stale = BTreeMap::new();
+    if let Some(encryption) = &question.encryption {
+        let found = folder.stale_recipients(disk.tree(), &encryption.recipients);
+        stale.clone_from(found.map_err(unread)?);
+    }
+    let mut report = report(question, disk.tree(), &outcome)?;
+    report_recipients(&mut report, stale, &outcome.edits);
+    let verdict = if report.folder.accepted && report.refusals.is_empty() {
+        Verdict::Fine
+    } else {
+        Verdict::Refused
+    };
+    answer(&report, arguments.output)?;
+    if arguments.write {
+        write_all(&arguments.repository, &outcome.edits)?;
+    }
+    Ok(verdict)
+}
+
+/// Returns the intents to plan. In a shared folder they lack the values that only the applier owns.
+fn intents(question: &Question, folder: &mut Folder, tree: FileTree<'_>) -> Result<Vec<Intent>> {
+    if question.policy.sharing.is_none() {
+        return Ok(question.intents.clone());
+    }
+    let target = TargetKey {
+        namespace: Namespace::new("offline")?,
+        name: ObjectName::new("plan")?,
+    };
+    without_applied_values(&question.intents, &target, folder, tree, &question.policy)
+        .map_err(unread)
+}
+
+/// Reports the files that the plan encrypts for new recipients, and those that keep outdated ones.
+fn report_recipients(
+    report: &mut PlanReport,
+    mut stale: BTreeMap<RepoPath, RecipientSource>,
+    edits: &[FileEdit],
+) {
+    /// How many files a note names.
+    const MAX_NAMED: usize = 5;
+    for FileEdit { path, content, .. } in edits {
+        match (content, stale.get(path)) {
+            (FileContent::Encrypted(_), Some(RecipientSource::Rule(config))) => {
+                report.diagnostics.push(format!(
+                    "{path} is now encrypted for the recipients of its creation rule in {config}, with a new data key"
+                ));
+                stale.remove(path);
+            }
+            (FileContent::Removed, _) => drop(stale.remove(path)),
+            (FileContent::Encrypted(_) | FileContent::Plain(_), _) => {}
+        }
+    }
+    report.stale_recipient_files = stale.keys().map(ToString::to_string).collect();
+    let files = &report.stale_recipient_files;
+    if !files.is_empty() {
+        report.diagnostics.push(format!(
+            "{} file(s) are encrypted for other recipients than their creation rule, or the target, names: {}{}; \
+             name the recipients in .sops.yaml, then run sops updatekeys and sops rotate on each",
+            files.len(),
+            files[..files.len().min(MAX_NAMED)].join(", "),
+            if files.len() > MAX_NAMED { " and others" } else { "" },
+        ));
+    }
+}
+
+/// Returns the time in milliseconds since 1970 UTC, for the files that state it.
+fn now() -> u64 {
+    let now = jiff::Timestamp::now().as_millisecond();
+    u64::try_from(now).unwrap_or_default()
+}
+
+fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<PlanReport> {
+    let mut edits = Vec::new();
+    for edit in &outcome.edits {
+        let action = match (&edit.content, tree.files.get(&edit.path).is_some()) {
+            (FileContent::Removed, _) => "delete",
+            (FileContent::Plain(_) | FileContent::Encrypted(_), true) => "modify",
+            (FileContent::Plain(_) | FileContent::Encrypted(_), false) => "create",
+        };
+        edits.push(EditReport {
+            path: edit.path.to_string(),
+            action,
+            diff: preview::diff_file(tree, edit).map_err(unread)?,
+        });
+    }
+    let mut refusals = report::refusals(tree, outcome)?;
+    refusals.extend(question.refused);
+    let mut left_out = question.left_out;
+    let decisions = outcome.decisions.iter();
+    left_out.extend(decisions.filter_map(|one| left_out_by_plan(one, &question.types)));
+    let facts = match &outcome.folder {
+        manifests::FolderVerdict::Accepted(facts) => facts.clone(),
+        manifests::FolderVerdict::Refused(_) => manifests::plan::FolderFacts::default(),
+    };
+    let mut diagnostics = diagnostics(&facts);
+    if !outcome.shared_builds.is_empty() {
+        let builds: Vec<&str> = outcome
+            .shared_builds
+            .iter()
+            .map(model::FolderPath::as_str)
+            .collect();
+        diagnostics.push(format!(
+            "these builds outside the folder change too: {}",
+            builds.join(", ")
+        ));
+    }
+    diagnostics.extend(outcome.renames.iter().map(rename_note));
+    if question.without_managers > 0 {
+        diagnostics.push(format!(
+            "{} object(s) came without managedFields, so an explicit port or address is treated as allocated, \
+             autoscaled replicas as set by hand, and most finalizers as a controller's; use kubectl get --show-managed-fields",
+            question.without_managers
+        ));
+    }
+    Ok(PlanReport {
+        folder: FolderReport {
+            path: question.policy.folder.to_string(),
+            accepted: outcome.folder.is_accepted(),
+            issues: report::issues(tree, outcome)?,
+            documents: facts.documents,
+            files: facts.files,
+            layout: LayoutReport::of(&outcome.layout),
+            omits_namespace: false,
+        },
+        edits,
+        refusals,
+        retained: report::retained(outcome),
+        left_out,
+        decisions: outcome.decisions.iter().map(decision).collect(),
+        counts: outcome.counts().into(),
+        stale_recipient_files: Vec::new(),
+        diagnostics,
+    })
+}
+
+fn rename_note(
+    Rename {
+        object,
+        name,
+        referrers,
+    }: &Rename,
+) -> String {
+    let note = format!("{object} becomes {name} at the next apply");
+    if referrers.is_empty() {
+        return note;
+    }
+    format!("{note}, which also updates {}", referrers.join(", "))
+}
+
+/// Reports the documents of a folder that are never touched.
+pub(super) fn diagnostics(facts: &manifests::plan::FolderFacts) -> Vec<String> {
+    [
+        (
+            facts.unknown_kinds,
+            "documents of a kind that is not known; they are never touched (pass --crds to match them with objects)",
+        ),
+        (
+            facts.without_namespace,
+            "documents without a namespace; their objects are refused unless the GitTarget sets serializeNamespace: false",
+        ),
+        (
+            facts.encrypted_identities,
+            "documents whose kind, name or namespace is encrypted; they cannot be identified, so they are never \
+             touched (encrypt data and stringData only)",
+        ),
+    ]
+    .into_iter()
+    .filter(|(count, _)| *count > 0)
+    .map(|(count, text)| format!("{count} {text}"))
+    .collect()
+}
+
+/// Reports an object that the planner leaves out.
+fn left_out_by_plan(one: &manifests::plan::ObjectDecision, types: &Types) -> Option<LeftOutReport> {
+    let Decision::LeftOut { why } = &one.decision else {
+        return None;
+    };
+    let reason = match why {
+        Omission::OtherApplier(ApplierOwner::Flux { namespace, name }) => {
+            format!("Kustomization/{namespace}/{name} applies it")
+        }
+        Omission::OtherApplier(ApplierOwner::ArgoCd { instance }) => {
+            format!("Application {instance} applies it")
+        }
+        _ => why.to_string(),
+    };
+    let kind = types.kind(&one.id.type_id);
+    Some(LeftOutReport {
+        object: Some(ObjectReport::of(&one.id)),
+        kind: kind.map_or_else(|| one.id.type_id.to_string(), str::to_owned),
+        name: one.id.name.to_string(),
+        reason,
+    })
+}
+
+fn decision(one: &manifests::plan::ObjectDecision) -> DecisionReport {
+    let (decision, file, placement) = match &one.decision {
+        Decision::NoChange => ("no-change", None, None),
+        Decision::Edited { path } => ("edited", Some(path), None),
+        Decision::Created { path, source } => ("created", Some(path), Some(source.as_str())),
+        Decision::Removed { path } => ("removed", Some(path), None),
+        Decision::Retained { path, .. } => ("retained", Some(path), None),
+        Decision::LeftOut { .. } => ("left-out", None, None),
+        Decision::Refused(_) => ("refused", None, None),
+    };
+    DecisionReport {
+        object: ObjectReport::of(&one.id),
+        decision,
+        file: file.map(ToString::to_string),
+        placement,
+    }
+}
+
+fn answer(report: &PlanReport, output: PlanOutput) -> Result<(), Problem> {
+    if output == PlanOutput::Json {
+        let mut text = serde_json::to_string_pretty(report).context("cannot print the report")?;
+        text.push('\n');
+        return print(&text);
+    }
+    for issue in &report.folder.issues {
+        issue.lines().iter().for_each(|line| complain(line));
+    }
+    for refusal in &report.refusals {
+        refusal.lines().iter().for_each(|line| complain(line));
+    }
+    for kept in &report.retained {
+        complain(&kept.line());
+    }
+    for left_out in &report.left_out {
+        complain(&format!(
+            "left out: {} {}: {}",
+            left_out.kind, left_out.name, left_out.reason
+        ));
+    }
+    for diagnostic in &report.diagnostics {
+        complain(&format!("note: {diagnostic}"));
+    }
+    let diff: String = report.edits.iter().map(|edit| edit.diff.as_str()).collect();
+    print(&diff)
+}
+
+/// Writes the files one after the other. Where one fails, the error says which ones are written.
+fn write_all(root: &Path, edits: &[FileEdit]) -> Result<()> {
+    for (index, edit) in edits.iter().enumerate() {
+        write(root, edit).with_context(|| {
+            let [done, left] = [&edits[..index], &edits[index + 1..]].map(|edits| {
+                let paths = edits.iter().map(|edit| edit.path.as_str());
+                paths.collect::<Vec<_>>().join(", ")
+            });
+            match (done.is_empty(), left.is_empty()) {
+                (true, true) => "nothing is written".to_owned(),
+                (true, false) => format!("nothing is written; also left to write: {left}"),
+                (false, true) => format!("written already: {done}"),
+                (false, false) => format!("written already: {done}; also left to write: {left}"),
+            }
+        })?;
+    }
+    Ok(())
+}
+
+/// Writes one file so that a reader sees the old content or the new one, and never a part of it.
+fn write(root: &Path, edit: &FileEdit) -> Result<()> {
+    let path = root.join(edit.path.as_str());
+    let written = match &edit.content {
+        FileContent::Removed => {
+            fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
+            remove_empty_parents(root, &path);
+            return Ok(());
+        }
+        FileContent::Plain(bytes) => replace(&path, bytes),
+        FileContent::Encrypted(bytes) => replace(&path, bytes.as_bytes()),
+    };
+    written.with_context(|| format!("cannot write {}", path.display()))
+}
+
+fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
+    let parent = path.parent().context("the path has no folder")?;
+    fs::create_dir_all(parent)?;
+    // A name of its own, because the one of the file may be as long as a name can be.
+    let beside = parent.join(format!(".gitops-reverser.{}.part", std::process::id()));
+    let written = (|| -> Result<()> {
+        let mut file = fs::OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .open(&beside)?;
+        file.write_all(bytes)?;
+        if let Ok(metadata) = fs::symlink_metadata(path) {
+            file.set_permissions(metadata.permissions())?;
+        }
+        file.sync_all()?;
+        fs::rename(&beside, path)?;
+        Ok(())
+    })();
+    if written.is_err() {
+        drop(fs::remove_file(&beside));
+    }
+    written
+}
+
+/// Git has no folder without a file, so none is left behind.
+fn remove_empty_parents(root: &Path, path: &Path) {
+    let mut parent = path.parent();
+    while let Some(folder) = parent.filter(|folder| *folder != root) {
+        if fs::remove_dir(folder).is_err() {
+            return;
+        }
+        parent = folder.parent();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_that_fails_tells_what_is_written_already() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("file"), "").unwrap();
+        let edits = ["a.yaml", "b/c.yaml", "file/d.yaml", "e.yaml"].map(|path| FileEdit {
+            path: model::RepoPath::new(path).unwrap(),
+            content: FileContent::Plain(b"a: 1\n".to_vec()),
+            held_secret: false,
+        });
+        let error = write_all(dir.path(), &edits).unwrap_err();
+        let told = format!("{error:#}");
+        assert!(
+            told.starts_with(
+                "written already: a.yaml, b/c.yaml; also left to write: e.yaml: cannot write "
+            ),
+            "{told}"
+        );
+        assert!(dir.path().join("b/c.yaml").exists());
+        assert!(!dir.path().join("e.yaml").exists());
+    }
+}

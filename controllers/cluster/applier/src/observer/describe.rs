@@ -1,0 +1,386 @@
+//! What a Kustomization or an Application says about its build and its applies. Pure.
+
+use std::sync::Arc;
+
+use manifests::kustomize::AppliedPath;
+use model::{Applier, ApplierKind, ApplierOwner};
+use serde_json::Value;
+use writer::observation::{Attempt, Inventory, Reading};
+
+use crate::client::{items, text};
+use crate::operation::commit_of;
+use crate::source::Source;
+use crate::{argocd, flux, hold};
+
+/// One path that an applier builds.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Build {
+    /// `None` unless it follows a branch. The branch `HEAD` is the default one.
+    pub(super) source: Option<Source>,
+    pub(super) path: AppliedPath,
+    /// The index among an Application's `spec.sources`.
+    pub(super) index: Option<usize>,
+}
+
+fn strings(list: &Value) -> Vec<String> {
+    items(list).filter_map(text).map(str::to_owned).collect()
+}
+
+fn has_any(object: &Value, keys: &[&str]) -> bool {
+    keys.iter()
+        .any(|key| !object[key].is_null() && object[key] != Value::Array(Vec::new()))
+}
+
+/// `repository` is its GitRepository, or null.
+pub(super) fn flux_build(
+    kustomization: &Value,
+    source: Option<Source>,
+    repository: &Value,
+) -> Build {
+    let spec = &kustomization["spec"];
+    Build {
+        source,
+        path: AppliedPath {
+            path: text(&spec["path"]).unwrap_or_default().to_owned(),
+            is_recursive: true,
+            components: strings(&spec["components"]),
+            reads_sourceignore: true,
+            excluded: text(&repository["spec"]["ignore"])
+                .unwrap_or_default()
+                .to_owned(),
+        },
+        index: None,
+    }
+}
+
+pub(super) fn argocd_builds(application: &Value) -> Vec<Build> {
+    let spec = &application["spec"];
+    let build = |source: &Value, url: &Value, revision: &Value, index| {
+        let revision = text(revision).unwrap_or("HEAD");
+        let branch = revision.strip_prefix("refs/heads/").unwrap_or(revision);
+        let path = AppliedPath {
+            path: text(&source["path"]).unwrap_or_default().to_owned(),
+            is_recursive: source["directory"]["recurse"] == true,
+            components: strings(&source["kustomize"]["components"]),
+            ..AppliedPath::default()
+        };
+        let prefix = path
+            .folder()
+            .and_then(|it| Some(format!("/{}", it.as_repo_path()?)))
+            .unwrap_or_default();
+        let globs = text(&source["directory"]["exclude"])
+            .into_iter()
+            .flat_map(|it| it.trim_matches(['{', '}']).split(','));
+        let excluded: Vec<_> = globs
+            .map(|glob| format!("{prefix}/{}", glob.trim()))
+            .collect();
+        let path = AppliedPath {
+            excluded: excluded.join("\n"),
+            ..path
+        };
+        // A chart has no path, and neither has a source that only lends its files to another.
+        let has_path = text(&source["chart"]).is_none()
+            && (text(&source["ref"]).is_none() || !path.path.is_empty());
+        let source = text(url)
+            .filter(|_| has_path)
+            .map(|url| Source::new(url, branch));
+        Build {
+            source,
+            path,
+            index,
+        }
+    };
+    let plain =
+        |source: &Value, index| build(source, &source["repoURL"], &source["targetRevision"], index);
+    let hydrator = &spec["sourceHydrator"];
+    if !hydrator.is_null() {
+        let synced = &hydrator["syncSource"];
+        vec![build(
+            synced,
+            &hydrator["drySource"]["repoURL"],
+            &synced["targetBranch"],
+            None,
+        )]
+    } else if items(&spec["sources"]).next().is_some() {
+        items(&spec["sources"])
+            .enumerate()
+            .map(|(index, source)| plain(source, Some(index)))
+            .collect()
+    } else {
+        vec![plain(&spec["source"], None)]
+    }
+}
+
+/// Returns the mark of an applier's objects. Only an Application in Argo CD's own namespace is tracked by its name alone.
+pub(super) fn mark(applier: &Applier, object: &Value) -> ApplierOwner {
+    let Applier {
+        namespace, name, ..
+    } = applier.clone();
+    match applier.kind {
+        ApplierKind::Flux => ApplierOwner::Flux { namespace, name },
+        ApplierKind::ArgoCd => ApplierOwner::ArgoCd {
+            instance: match text(&object["status"]["controllerNamespace"]) {
+                Some(own) if own != namespace => format!("{namespace}_{name}"),
+                _ => name,
+            },
+        },
+    }
+}
+
+pub(super) fn is_terminating(object: &Value) -> bool {
+    !object["metadata"]["deletionTimestamp"].is_null()
+}
+
+pub(super) fn substitutes(applier: &Value) -> bool {
+    !applier["spec"]["postBuild"].is_null()
+}
+
+pub(super) fn flux_reading(kustomization: &Value) -> Reading {
+    let status = &kustomization["status"];
+    let is_unknown = |type_: &str| {
+        items(&status["conditions"]).any(|it| it["type"] == type_ && it["status"] == "Unknown")
+    };
+    let entries = status["inventory"]["entries"].as_array();
+    let ids = entries.map(|entries| {
+        entries
+            .iter()
+            .filter_map(|entry| Some(text(&entry["id"])?.replace(':', "__")))
+            .collect()
+    });
+    Reading {
+        // Health checks begin after the apply and the pruning.
+        is_running: is_unknown("Ready") && !is_unknown("Healthy"),
+        is_stopped: flux::is_suspended(kustomization),
+        force: kustomization["spec"]["force"] == true,
+        applied: text(&status["lastAppliedRevision"]).and_then(commit_of),
+        attempt: Attempt {
+            commits: Vec::from_iter(flux::last_attempted(kustomization)),
+            started_at: None,
+        },
+        is_new: ids.is_none() && text(&status["lastAppliedRevision"]).is_none(),
+        may_drop_fields: has_any(&kustomization["spec"], &["patches", "components"]),
+        inventory: ids.map(Arc::new),
+        is_incomplete: items(&status["conditions"]).any(|it| {
+            it["type"] == "Ready"
+                && it["status"] == "False"
+                && it["reason"] != "HealthCheckFailed"
+                && it["reason"] != "PruneFailed"
+        }),
+        ..Reading::default()
+    }
+}
+
+/// Returns whether the last successful sync read another path, or had options that may have left out an object that is
+/// out of sync now. Options that render the same start no sync, so they differ for good.
+fn has_new_source(application: &Value, index: Option<usize>) -> bool {
+    let status = &application["status"];
+    let source = |of: &Value| {
+        let source = index.map_or(&of["source"], |index| &of["sources"][index]);
+        let mut source = source.as_object()?.clone();
+        source.remove("targetRevision");
+        Some(source)
+    };
+    // The spec may spell out defaults that the status omits.
+    let (wanted, compared) = (
+        source(&application["spec"]),
+        source(&status["sync"]["comparedTo"]),
+    );
+    let state = &status["operationState"];
+    // The history lacks partial syncs, such as those of self-healing.
+    let synced = match items(&status["history"]).last() {
+        Some(succeeded) if state["phase"] != "Succeeded" => succeeded,
+        _ => &state["syncResult"],
+    };
+    let created: std::collections::BTreeSet<_> = items(&state["syncResult"]["resources"])
+        .filter(|result| result["status"] == "Synced")
+        .map(argocd_entry)
+        .collect();
+    let is_uncreated =
+        |it: &Value| it["status"] == "OutOfSync" && !created.contains(&argocd_entry(it));
+    source(synced).is_some_and(|synced| {
+        synced.get("path") != wanted.as_ref().and_then(|it| it.get("path"))
+            || (compared.is_some_and(|it| it != synced)
+                && items(&status["resources"]).any(is_uncreated))
+    })
+}
+
+fn argocd_entry(resource: &Value) -> String {
+    let part = |key: &str| resource[key].as_str().unwrap_or_default();
+    Inventory::entry(part("group"), part("kind"), part("namespace"), part("name"))
+}
+
+pub(super) fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
+    let (status, state) = (
+        &application["status"],
+        &application["status"]["operationState"],
+    );
+    let revision = |of: &Value| {
+        text(index.map_or(&of["revision"], |index| &of["revisions"][index])).and_then(commit_of)
+    };
+    let (compared, synced) = (revision(&status["sync"]), revision(&state["syncResult"]));
+    let mut commits = Vec::from_iter(
+        revision(&application["operation"]["sync"])
+            .into_iter()
+            .chain(synced.clone()),
+    );
+    commits.dedup();
+    let is_whole = matches!(
+        argocd::outcome(application, false),
+        crate::operation::Outcome::Applied(_)
+    );
+    let spec = &application["spec"];
+    let source = index.map_or(&spec["source"], |index| &spec["sources"][index]);
+    // The comparison then lists objects that it has not created yet.
+    let has_moved = has_new_source(application, index);
+    let is_matched =
+        status["sync"]["status"] == "Synced" || (is_whole && synced == compared && !has_moved);
+    Reading {
+        is_running: argocd::is_busy(application),
+        is_stopped: hold::is_stopped(ApplierKind::ArgoCd, application),
+        force: argocd::is_forced(application),
+        applied: compared.filter(|_| is_matched),
+        is_new: (commits.is_empty() || has_moved) && !is_matched,
+        may_drop_fields: has_any(spec, &["ignoreDifferences"])
+            || has_any(source, &["plugin", "helm"])
+            || has_any(&source["kustomize"], &["patches", "components"]),
+        attempt: Attempt {
+            commits,
+            started_at: text(&state["startedAt"]).map(str::to_owned),
+        },
+        inventory: status["resources"]
+            .as_array()
+            .map(|compared| Arc::new(argocd_inventory(compared, state))),
+        ..Reading::default()
+    }
+}
+
+/// The comparison lags behind a sync, so the sync's result counts too.
+fn argocd_inventory(compared: &[Value], state: &Value) -> Inventory {
+    let is_pruned =
+        |result: &&Value| result["status"] == "Pruned" || result["status"] == "PruneSkipped";
+    let (pruned, synced): (Vec<_>, Vec<_>) =
+        items(&state["syncResult"]["resources"]).partition(is_pruned);
+    let pruned: std::collections::BTreeSet<_> = pruned.into_iter().map(argocd_entry).collect();
+    let compared = compared
+        .iter()
+        .filter(|resource| resource["requiresPruning"] != true);
+    compared
+        .chain(synced)
+        .map(argocd_entry)
+        .filter(|entry| !pruned.contains(entry))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{CommitId, Namespace, ObjectName, ResourceId, TypeId};
+    use serde_json::json;
+
+    use super::*;
+
+    fn commit(digit: &str) -> CommitId {
+        CommitId::new(digit.repeat(40)).unwrap()
+    }
+
+    fn has(reading: &Reading, name: &str) -> bool {
+        let id = ResourceId {
+            type_id: TypeId::new("rbac.authorization.k8s.io", "roles"),
+            namespace: Namespace::new("shop").ok(),
+            name: ObjectName::new(name).unwrap(),
+        };
+        reading.inventory.as_ref().unwrap().contains(&id, "Role")
+    }
+
+    #[test]
+    fn a_kustomization_has_finished_applying_when_it_checks_health() {
+        let mut kustomization = json!({"status": {
+            "lastAttemptedRevision": format!("main@sha1:{}", commit("b")),
+            "conditions": [{"type": "Ready", "status": "Unknown"}, {}],
+            "inventory": {"entries": [{"id": "shop_a__b_rbac.authorization.k8s.io_Role"}]},
+        }});
+        assert!(flux_reading(&kustomization).is_running);
+        kustomization["status"]["conditions"][1] = json!({"type": "Healthy", "status": "Unknown"});
+        let reading = flux_reading(&kustomization);
+        assert!(!reading.is_running && has(&reading, "a:b") && !has(&reading, "a"));
+        assert_eq!(
+            (reading.applied, reading.attempt.commits),
+            (None, vec![commit("b")])
+        );
+    }
+
+    #[test]
+    fn an_application_that_was_rolled_back_matches_no_commit() {
+        let role = |name: &str, status: &str| json!({"group": "rbac.authorization.k8s.io", "kind": "Role", "namespace": "shop", "name": name, "status": status});
+        let mut application = json!({"status": {
+            "sync": {"status": "OutOfSync", "revisions": ["1.0", commit("b")]},
+            "resources": [role("kept", "Synced"), role("pruned", "Synced")],
+            "operationState": {"phase": "Succeeded", "syncResult": {
+                "revisions": ["1.0", commit("a")], "resources": [role("pruned", "Pruned"), role("new", "Synced")],
+            }},
+        }});
+        let reading = argocd_reading(&application, Some(1));
+        assert_eq!(
+            ["kept", "new", "pruned"].map(|name| has(&reading, name)),
+            [true, true, false]
+        );
+        assert_eq!(
+            (reading.applied, reading.attempt.commits),
+            (None, vec![commit("a")])
+        );
+        application["status"]["sync"]["status"] = json!("Synced");
+        assert_eq!(
+            argocd_reading(&application, Some(1)).applied,
+            Some(commit("b"))
+        );
+    }
+
+    #[test]
+    fn an_application_that_has_not_synced_its_current_source_has_applied_nothing() {
+        let (current, moved) = (json!({"path": "apps"}), json!({"path": "other"}));
+        let narrower = json!({"path": "apps", "directory": {"include": "a.yaml"}});
+        for (succeeded, last, phase, missing, expected) in [
+            (&current, &current, "Succeeded", "b", false),
+            (&moved, &moved, "Succeeded", "a", true),
+            (&moved, &current, "Failed", "b", true),
+            (&moved, &current, "Succeeded", "b", false),
+            (&narrower, &narrower, "Succeeded", "b", true),
+            (&narrower, &narrower, "Succeeded", "a", false),
+        ] {
+            let created = json!([{"name": "a", "status": "Synced"}]);
+            let result = json!({"revision": commit("a"), "source": last, "resources": created});
+            let application = json!({"spec": {"source": current}, "status": {
+                "sync": {"status": "OutOfSync", "revision": commit("a"), "comparedTo": {"source": current}},
+                "operationState": {"phase": phase, "syncResult": result},
+                "history": [{"source": succeeded}],
+                "resources": [{"name": missing, "status": "OutOfSync"}],
+            }});
+            assert_eq!(
+                argocd_reading(&application, None).is_new,
+                expected,
+                "{application}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_sources_with_a_path_are_builds_of_a_branch() {
+        let sources = json!([
+            {"repoURL": "u", "chart": "web"}, {"repoURL": "u", "ref": "values"},
+            {"repoURL": "u", "path": "apps"}, {"repoURL": "u", "path": "apps", "targetRevision": "refs/heads/main"},
+        ]);
+        let builds = argocd_builds(&json!({"spec": {"sources": sources}}));
+        let branches: Vec<_> = builds
+            .iter()
+            .map(|it| Some(it.source.as_ref()?.branch.as_str()))
+            .collect();
+        assert_eq!(branches, [None, None, Some("HEAD"), Some("main")]);
+    }
+
+    #[test]
+    fn an_application_outside_the_namespace_of_argo_cd_has_it_in_its_mark() {
+        let object = json!({"status": {"controllerNamespace": "argocd"}});
+        let instance = |applier: &str| mark(&Applier::parse(applier).unwrap(), &object).to_string();
+        assert_eq!(instance("Application/argocd/web"), "Application web");
+        assert_eq!(instance("Application/team/web"), "Application team/web");
+    }
+}

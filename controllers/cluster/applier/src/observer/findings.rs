@@ -1,0 +1,64 @@
+//! What an observer has found out about the appliers that a target's objects name. Pure.
+
+use std::collections::BTreeMap;
+
+use model::{Applier, ApplierKind, ApplierOwner, ApplierRole, FolderPath};
+use writer::observation::ApplierState;
+
+/// The appliers that apply a folder, once did, or cannot be read.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Findings {
+    pub appliers: BTreeMap<ApplierOwner, Found>,
+    /// Why reads keep failing. Writes wait meanwhile.
+    pub failure: Option<String>,
+}
+
+/// The last read of one applier.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Found {
+    /// `None` for an Application whose namespace is not known.
+    pub applier: Option<Applier>,
+    pub state: ApplierState,
+    pub path: Option<FolderPath>,
+    pub substitutes: bool,
+    /// Why it cannot be read.
+    pub problem: Option<String>,
+}
+
+impl Findings {
+    /// Returns the tool that was seen to apply the folder.
+    pub fn detected(&self) -> Option<ApplierKind> {
+        let mut all = self.appliers.iter();
+        all.find(|(_, found)| found.state == ApplierState::Applying)?
+            .0
+            .kind()
+    }
+
+    /// Returns whether an applier of the folder substitutes tokens.
+    pub fn substitutes(&self) -> bool {
+        self.appliers
+            .values()
+            .any(|found| found.substitutes && found.role() == ApplierRole::Own)
+    }
+
+    /// Returns whether the only known appliers apply something else.
+    pub fn is_elsewhere(&self) -> bool {
+        !self.appliers.is_empty()
+            && self
+                .appliers
+                .values()
+                .all(|found| found.state == ApplierState::Elsewhere)
+    }
+}
+
+impl Found {
+    pub(super) fn role(&self) -> ApplierRole {
+        match self.state {
+            ApplierState::Elsewhere => ApplierRole::Former,
+            ApplierState::Applying
+            | ApplierState::OtherSource
+            | ApplierState::Gone
+            | ApplierState::Unreadable => ApplierRole::Own,
+        }
+    }
+}

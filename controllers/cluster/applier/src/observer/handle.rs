@@ -1,0 +1,140 @@
+//! What an observer exchanges with the target's reconciler and watches.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::{
+    Applier, ApplierKind, ApplierOwner, ApplierRole, BranchName, FolderPath, GitBranchKey,
+    RepositoryId, TargetKey,
+};
+use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
+
+use super::Findings;
+
+/// How long an applier is taken not to apply the folder before its next write has it read again.
+const OTHER_VALID_FOR: Duration = Duration::from_secs(10);
+
+/// The same for one that has applied the folder, and may be back after a rollback.
+const FORMER_VALID_FOR: Duration = Duration::from_secs(1);
+
+/// The folder to observe. Another one needs another observer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Subject {
+    pub target: TargetKey,
+    pub git_branch: GitBranchKey,
+    pub repository: RepositoryId,
+    pub branch: BranchName,
+    pub folder: FolderPath,
+    /// The tool that `spec.appliedBy` names.
+    pub declared: Option<ApplierKind>,
+    /// The applier of the target's claim. All others are then other appliers.
+    pub claimed: Option<Applier>,
+}
+
+/// The clusters to read from. A client is `None` while its KubeProvider is not usable.
+#[derive(Clone, Default)]
+pub struct Clients {
+    pub source: Option<kube::Client>,
+    /// The cluster of the claim's applier.
+    pub claimed: Option<kube::Client>,
+    /// Whether the claim's KubeProvider does not allow it to read its applier.
+    pub is_claim_denied: bool,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    pub(super) findings: Findings,
+    /// When each applier that does not apply the folder was read.
+    pub(super) others: BTreeMap<ApplierOwner, Instant>,
+    /// The same for each that once did.
+    pub(super) former: BTreeMap<ApplierOwner, Instant>,
+    pub(super) clients: Clients,
+    /// Whether the folder is shared in the last order that the supervisor and the status have, and whether it substitutes.
+    pub(super) ordered: Option<(bool, bool)>,
+}
+
+/// The other end of an observer, which ends when this is dropped.
+pub struct Handle {
+    pub(super) state: watch::Sender<State>,
+    /// Unbounded, because each watch waits for its answer.
+    pub(super) lookups: mpsc::UnboundedSender<ApplierOwner>,
+}
+
+impl State {
+    fn role(&self, owner: &ApplierOwner) -> Option<ApplierRole> {
+        match owner {
+            ApplierOwner::HelmRelease { .. } => Some(ApplierRole::Other),
+            ApplierOwner::Manager { .. } => Some(ApplierRole::Own),
+            _ if self.others.contains_key(owner) => Some(ApplierRole::Other),
+            _ => self.findings.appliers.get(owner).map(super::Found::role),
+        }
+    }
+
+    pub(super) fn needs_read(&self, owner: &ApplierOwner, asked_at: Instant) -> bool {
+        let is_stale = |read_at: &Instant| *read_at + OTHER_VALID_FOR < asked_at;
+        self.role(owner).is_none()
+            || self.others.get(owner).is_some_and(is_stale)
+            || self
+                .former
+                .get(owner)
+                .is_some_and(|at| *at + FORMER_VALID_FOR < asked_at)
+    }
+
+    /// Returns whether the last order reflects the findings, and a watch in this mode belongs to it.
+    fn is_ordered(&self, is_shared: bool) -> bool {
+        match self.ordered {
+            Some((true, substitutes)) => is_shared && (substitutes || !self.findings.substitutes()),
+            Some((false, _)) => !is_shared && self.findings.detected().is_none(),
+            None => false,
+        }
+    }
+}
+
+impl Handle {
+    /// Returns whether the observer still runs.
+    pub fn is_running(&self) -> bool {
+        !self.lookups.is_closed()
+    }
+
+    pub fn findings(&self) -> Findings {
+        self.state.borrow().findings.clone()
+    }
+
+    pub fn use_clients(&self, clients: Clients) {
+        self.state.send_if_modified(|state| {
+            state.clients = clients;
+            false
+        });
+    }
+
+    /// Lets the watches go on that waited for the supervisor and the status to know this about the folder.
+    pub fn confirm(&self, sharing: Option<&model::Sharing>) {
+        let ordered = Some((sharing.is_some(), sharing.is_some_and(|it| it.substitutes)));
+        self.state
+            .send_if_modified(|state| std::mem::replace(&mut state.ordered, ordered) != ordered);
+    }
+
+    /// Returns the last known role of an applier.
+    pub fn known_role(&self, owner: &ApplierOwner) -> Option<ApplierRole> {
+        self.state.borrow().role(owner)
+    }
+
+    /// Returns the role of an applier, once the target is mirrored accordingly by a watch in this mode.
+    pub async fn role(&self, owner: &ApplierOwner, is_shared: bool) -> ApplierRole {
+        let (asked_at, mut changes) = (Instant::now(), self.state.subscribe());
+        let mut has_asked = false;
+        loop {
+            {
+                let state = changes.borrow_and_update();
+                if state.needs_read(owner, asked_at) {
+                    has_asked = has_asked || self.lookups.send(owner.clone()).is_ok();
+                } else if let Some(role) = state.role(owner).filter(|_| state.is_ordered(is_shared))
+                {
+                    return role;
+                }
+            }
+            let _never_closed = changes.changed().await;
+        }
+    }
+}

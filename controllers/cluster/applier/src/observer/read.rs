@@ -1,0 +1,271 @@
+//! Reads one applier, and decides whether it applies the folder.
+
+use manifests::kustomize::AppliedPath;
+use model::{Applier, ApplierKind, ApplierOwner, FileTree, FolderPath};
+use serde_json::Value;
+use writer::observation::{ApplierState, Reading};
+
+use super::describe::{self, Build};
+use super::{Found, Observer};
+use crate::client::{APPLICATION, Api, ApiError, Reference, text};
+use crate::flux;
+use crate::source::Source;
+
+/// Where Argo CD is looked for if Applications cannot be listed.
+const ARGOCD_NAMESPACES: [&str; 3] = ["argocd", "openshift-gitops", "argo-cd"];
+
+/// Why a read has no result.
+pub(super) enum Unread {
+    /// It may pass.
+    Failed(String),
+    /// The target's branch has not been fetched.
+    NoCommit,
+}
+
+/// What an applier's objects are marked with, and what it is doing.
+pub(super) type Read = (ApplierOwner, Found, Reading);
+
+impl Observer {
+    /// Reads the applier that a mark names. `known` is where it was found before.
+    pub(super) async fn read_marked(
+        &mut self,
+        owner: &ApplierOwner,
+        known: Option<Applier>,
+    ) -> Result<Read, Unread> {
+        let api = Api(self.state.borrow().clients.source.clone());
+        let named = |kind, namespace: &str, name: &str| Applier {
+            kind,
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        };
+        let candidates = match (owner, known) {
+            (_, Some(known)) => Ok(vec![known]),
+            (ApplierOwner::Flux { namespace, name }, _) => {
+                Ok(vec![named(ApplierKind::Flux, namespace, name)])
+            }
+            (ApplierOwner::ArgoCd { instance }, _) => match instance.split_once('_') {
+                Some((namespace, name)) => Ok(vec![named(ApplierKind::ArgoCd, namespace, name)]),
+                None => {
+                    let namespaces = namespaces_of_application(&api, instance).await;
+                    namespaces.map(|all| {
+                        all.iter()
+                            .map(|at| named(ApplierKind::ArgoCd, at, instance))
+                            .collect()
+                    })
+                }
+            },
+            (ApplierOwner::HelmRelease { .. } | ApplierOwner::Manager { .. }, _) => Ok(Vec::new()),
+        };
+        let mut best = unreadable(owner.clone(), None, ApiError::NotFound(owner.to_string()))?;
+        for applier in candidates
+            .or_else(|error| unreadable(owner.clone(), None, error).map(|_| Vec::new()))?
+        {
+            let read = self.read(&api, &applier).await?;
+            // Several installations of Argo CD may each have an Application of this name.
+            let is_named = read.0 == *owner || owner.to_string() == applier.to_string();
+            let rank = |(_, found, _): &Read| match found.state {
+                ApplierState::Applying => 4,
+                ApplierState::OtherSource | ApplierState::Elsewhere => 3,
+                ApplierState::Unreadable => 2,
+                ApplierState::Gone => u8::from(found.applier.is_some()),
+            };
+            if is_named && rank(&read) > rank(&best) {
+                best = (owner.clone(), read.1, read.2);
+            }
+        }
+        Ok(best)
+    }
+
+    pub(super) async fn read_claimed(&mut self, applier: &Applier) -> Result<Read, Unread> {
+        let clients = self.state.borrow().clients.clone();
+        if clients.is_claim_denied {
+            let denial = ApiError::Forbidden(
+                applier.to_string(),
+                "the claim's KubeProvider does not allow it".to_owned(),
+            );
+            return unreadable(describe::mark(applier, &Value::Null), Some(applier), denial);
+        }
+        self.read(&Api(clients.claimed), applier).await
+    }
+
+    async fn read(&mut self, api: &Api, applier: &Applier) -> Result<Read, Unread> {
+        let object = match api.get(&Reference::of_applier(applier)).await {
+            Ok(object) => object,
+            Err(error) => {
+                return unreadable(describe::mark(applier, &Value::Null), Some(applier), error);
+            }
+        };
+        let owner = describe::mark(applier, &object);
+        let builds = match applier.kind {
+            ApplierKind::Flux => match source_of_kustomization(api, &object).await {
+                Ok((source, repository)) => {
+                    vec![describe::flux_build(&object, source, &repository)]
+                }
+                Err(error) => return unreadable(owner, Some(applier), error),
+            },
+            ApplierKind::ArgoCd => describe::argocd_builds(&object),
+        };
+        let (state, build) = self.compare(&owner, builds).await?;
+        let mut reading = match applier.kind {
+            ApplierKind::Flux => describe::flux_reading(&object),
+            ApplierKind::ArgoCd => {
+                describe::argocd_reading(&object, build.as_ref().and_then(|it| it.index))
+            }
+        };
+        reading.may_drop_fields |= build
+            .as_ref()
+            .is_some_and(|build| !self.is_inside(&build.path));
+        if state != ApplierState::Applying {
+            (reading.applied, reading.attempt) = Default::default();
+        }
+        // A deleted applier still shows that the folder is shared.
+        reading.state = if describe::is_terminating(&object) {
+            ApplierState::Gone
+        } else {
+            state
+        };
+        let found = Found {
+            applier: Some(applier.clone()),
+            state,
+            path: build.and_then(|build| build.path.folder()),
+            substitutes: describe::substitutes(&object),
+            problem: None,
+        };
+        Ok((owner, found, reading))
+    }
+
+    /// Returns whether one of the builds applies the folder, and that build.
+    async fn compare(
+        &mut self,
+        owner: &ApplierOwner,
+        builds: Vec<Build>,
+    ) -> Result<(ApplierState, Option<Build>), Unread> {
+        let mut has_same_source = false;
+        for build in builds {
+            if self.is_own_branch(build.source.as_ref()).await? {
+                has_same_source = true;
+                if self.reads_folder(&build.path).await? {
+                    return Ok((ApplierState::Applying, Some(build)));
+                }
+            }
+        }
+        match has_same_source {
+            true => self.neighbours.insert(owner.clone()),
+            false => self.neighbours.remove(owner),
+        };
+        let is_declared = self.subject.declared == owner.kind() && self.subject.claimed.is_none();
+        Ok(match is_declared && !has_same_source {
+            true => (ApplierState::OtherSource, None),
+            false => (ApplierState::Elsewhere, None),
+        })
+    }
+
+    async fn is_own_branch(&self, source: Option<&Source>) -> Result<bool, Unread> {
+        let (repository, branch) = (&self.subject.repository, &self.subject.branch);
+        let Some(source) = source else {
+            return Ok(false);
+        };
+        if source.branch != "HEAD"
+            || !Source::new(&source.url, branch.as_str()).is(repository, branch)
+        {
+            return Ok(source.is(repository, branch));
+        }
+        let inspection = self.host.inspection_of(&self.subject.target).await;
+        let inspection = inspection
+            .filter(|it| it.base().is_some())
+            .ok_or(Unread::NoCommit)?;
+        Ok(inspection
+            .default_branch()
+            .is_none_or(|default| default == *branch))
+    }
+
+    fn is_inside(&self, path: &AppliedPath) -> bool {
+        let folder = &self.subject.folder;
+        path.folder().is_some_and(|at| {
+            at == *folder || at.as_repo_path().is_some_and(|at| folder.contains(at))
+        })
+    }
+
+    async fn reads_folder(&mut self, path: &AppliedPath) -> Result<bool, Unread> {
+        if self.is_inside(path) {
+            return Ok(true);
+        }
+        let inspection = self.host.inspection_of(&self.subject.target).await;
+        let base = inspection
+            .and_then(|it| it.base())
+            .ok_or(Unread::NoCommit)?;
+        if self.builds.0 != base.commit {
+            self.builds = (base.commit.clone(), Vec::new());
+        }
+        if let Some((_, reads)) = self.builds.1.iter().find(|(known, _)| known == path) {
+            return Ok(*reads);
+        }
+        let (build, folder) = (path.clone(), self.subject.folder.clone());
+        let reads = tokio::task::spawn_blocking(move || {
+            let files = base.files(&FolderPath::root()).ok()?;
+            let tree = FileTree {
+                files: &files,
+                contents: base.as_ref(),
+            };
+            build.reads(tree, &folder).ok()
+        });
+        let reads = reads.await.ok().flatten().ok_or(Unread::NoCommit)?;
+        self.builds.1.push((path.clone(), reads));
+        Ok(reads)
+    }
+}
+
+/// A tracking annotation does not name the namespace of an Application in Argo CD's own.
+async fn namespaces_of_application(api: &Api, name: &str) -> Result<Vec<String>, ApiError> {
+    match api.find(APPLICATION, name).await {
+        Ok(found) => Ok(found
+            .iter()
+            .filter_map(|it| Some(text(&it["metadata"]["namespace"])?.to_owned()))
+            .collect()),
+        Err(ApiError::Forbidden(..)) => Ok(ARGOCD_NAMESPACES.map(str::to_owned).into()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns the branch and the GitRepository of a Kustomization, if it has them.
+async fn source_of_kustomization(
+    api: &Api,
+    kustomization: &Value,
+) -> Result<(Option<Source>, Value), ApiError> {
+    let Ok(reference) = flux::source_of(kustomization) else {
+        return Ok((None, Value::Null));
+    };
+    match api.get(&reference).await {
+        Ok(repository) => Ok((flux::source(&reference, &repository).ok(), repository)),
+        Err(ApiError::NotFound(_)) => Ok((None, Value::Null)),
+        Err(error) => Err(error),
+    }
+}
+
+fn unreadable(
+    owner: ApplierOwner,
+    applier: Option<&Applier>,
+    error: ApiError,
+) -> Result<Read, Unread> {
+    let state = match error {
+        ApiError::NotFound(_) => ApplierState::Gone,
+        ApiError::Forbidden(..) | ApiError::Rejected(..) => ApplierState::Unreadable,
+        ApiError::Conflict(_) | ApiError::Unavailable(..) => {
+            return Err(Unread::Failed(error.to_string()));
+        }
+    };
+    let found = Found {
+        applier: applier.cloned(),
+        state,
+        problem: Some(error.to_string()),
+        ..Found::default()
+    };
+    Ok((
+        owner,
+        found,
+        Reading {
+            state,
+            ..Reading::default()
+        },
+    ))
+}

@@ -1,0 +1,209 @@
+//! Answers the branch writer's requests for a read, and follows a running apply to its end.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use model::{ApplierOwner, Namespace, TargetKey};
+use status_store::{BranchView, ReadRequest, Reader};
+use tokio::time::Instant;
+use writer::observation::{Attempt, Observation, Reading};
+use writer::{BranchHandle, BranchMessage};
+
+use super::Observer;
+use super::read::Unread;
+
+/// The least time between two rounds, so that an apply of many objects causes few reads.
+const PAUSE: Duration = Duration::from_millis(100);
+/// How often a shared folder's branch writer is looked for while none runs.
+const CONNECT_INTERVAL: Duration = Duration::from_millis(250);
+/// After this long an apply counts as ended, so that removals do not wait for one that is stuck.
+const LONGEST_APPLY: Duration = Duration::from_secs(300);
+
+/// One running branch writer that knows the folder as shared.
+pub(super) struct Link {
+    target: TargetKey,
+    handle: BranchHandle,
+    pub(super) view: Reader<BranchView>,
+    answered: u64,
+    reported_at: Option<Instant>,
+    /// The last ended attempt of each applier that it was told of.
+    ended: BTreeMap<ApplierOwner, Attempt>,
+}
+
+impl Link {
+    pub(super) fn is_git_ahead(&self) -> bool {
+        let view = self.view.now();
+        view.targets
+            .get(&self.target)
+            .and_then(|it| it.shared.as_ref())
+            .is_some_and(|it| it.is_git_ahead)
+    }
+
+    /// Returns `None` once the writer has stopped, or does not know the folder as shared.
+    fn request(&self) -> Option<ReadRequest> {
+        let view = self.view.now();
+        let target = view
+            .targets
+            .get(&self.target)
+            .filter(|it| it.shared.is_some() && self.view.is_live())?;
+        Some(target.read_request.clone())
+    }
+}
+
+impl Observer {
+    pub(super) async fn connect(&mut self) {
+        if self
+            .link
+            .as_ref()
+            .is_some_and(|link| link.request().is_some())
+        {
+            return;
+        }
+        let target = &self.subject.target;
+        let entry = self
+            .host
+            .directory()
+            .branches
+            .get(&self.subject.git_branch)
+            .cloned();
+        let link = entry
+            .zip(self.host.writer_of(target).await)
+            .map(|(entry, handle)| Link {
+                target: target.clone(),
+                handle,
+                view: entry.view,
+                answered: 0,
+                reported_at: None,
+                ended: BTreeMap::new(),
+            });
+        self.link = link.filter(|link| link.request().is_some());
+    }
+
+    /// Returns when the branch writer is to get its next report.
+    pub(super) fn next_report(&mut self, is_shared: bool) -> Option<Instant> {
+        let Some(link) = self.link.take().filter(|_| is_shared) else {
+            return is_shared.then(|| Instant::now() + CONNECT_INTERVAL);
+        };
+        let link = self.link.insert(link);
+        let Some(last) = link.reported_at else {
+            return Some(Instant::now());
+        };
+        if link
+            .request()
+            .is_some_and(|request| request.number > link.answered)
+        {
+            return Some(last + PAUSE);
+        }
+        let running = self
+            .running
+            .values()
+            .filter(|since| **since + LONGEST_APPLY > last);
+        running
+            .map(|since| {
+                last + (last.saturating_duration_since(*since) / 4)
+                    .clamp(PAUSE, Duration::from_secs(5))
+            })
+            .min()
+    }
+
+    /// Reads what is requested or running, or every applier for a poll.
+    pub(super) async fn report(&mut self, is_poll: bool) -> Result<(), Unread> {
+        let request = self
+            .link
+            .as_ref()
+            .and_then(Link::request)
+            .unwrap_or_default();
+        let is_first = self
+            .link
+            .as_ref()
+            .is_some_and(|link| link.reported_at.is_none());
+        let is_all = is_poll || is_first || request.appliers.contains(&None);
+        let mut owners: BTreeSet<ApplierOwner> = request.appliers.into_iter().flatten().collect();
+        owners.extend(self.running.keys().cloned());
+        let known = self
+            .state
+            .borrow()
+            .findings
+            .appliers
+            .keys()
+            .filter(|it| is_all || owners.contains(it))
+            .cloned()
+            .collect::<Vec<_>>();
+        let mut readings = Vec::new();
+        if self.subject.claimed.is_some() && (is_all || !known.is_empty()) {
+            readings.extend(self.refresh_claimed().await?);
+        }
+        for owner in known
+            .into_iter()
+            .filter(|_| self.subject.claimed.is_none())
+            .collect::<Vec<_>>()
+        {
+            readings.extend(self.refresh(&owner).await?.map(|reading| (owner, reading)));
+        }
+        self.note_running(&mut readings);
+        let terminating = self.terminating(request.namespaces).await?;
+        let Some(link) = &mut self.link else {
+            return Ok(());
+        };
+        let mut has_ended = false;
+        for (owner, reading) in readings
+            .iter()
+            .filter(|(_, it)| !it.is_running && !it.attempt.commits.is_empty())
+        {
+            has_ended |= link
+                .ended
+                .insert(owner.clone(), reading.attempt.clone())
+                .as_ref()
+                != Some(&reading.attempt);
+        }
+        let fences = match has_ended {
+            true => self.host.fences(&link.target).await,
+            false => Vec::new(),
+        };
+        let observation = Observation {
+            request: request.number,
+            readings,
+            terminating,
+            fences: fences
+                .into_iter()
+                .map(|(_, collection, at)| (collection, at))
+                .collect(),
+        };
+        (link.answered, link.reported_at) = (request.number, Some(Instant::now()));
+        // The successor of a writer that has ended gets a new link.
+        let _ended = link
+            .handle
+            .notify(BranchMessage::Observed(
+                link.target.clone(),
+                Box::new(observation),
+            ))
+            .await;
+        Ok(())
+    }
+
+    fn note_running(&mut self, readings: &mut [(ApplierOwner, Reading)]) {
+        let before = std::mem::take(&mut self.running);
+        for (owner, reading) in readings
+            .iter_mut()
+            .filter(|(_, reading)| reading.is_running)
+        {
+            let since = before.get(owner).copied().unwrap_or_else(Instant::now);
+            reading.is_running = since.elapsed() < LONGEST_APPLY;
+            self.running.insert(owner.clone(), since);
+        }
+    }
+
+    async fn terminating(&self, namespaces: BTreeSet<Namespace>) -> Result<Vec<Namespace>, Unread> {
+        let mut terminating = Vec::new();
+        for namespace in namespaces {
+            let read = self
+                .host
+                .is_terminating(&self.subject.target, &namespace)
+                .await;
+            if read.map_err(Unread::Failed)? {
+                terminating.push(namespace);
+            }
+        }
+        Ok(terminating)
+    }
+}

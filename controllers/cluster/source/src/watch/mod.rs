@@ -1,0 +1,32 @@
+//! The watch of one collection for one target.
+//!
+//! Start with [`session`], the pure state machine. [`memory`] records what was delivered, [`replay`] turns initial
+//! events into a snapshot, and [`classify`] classifies one object. [`run`] is the I/O loop, [`deliver`] its
+//! side towards the sink, and [`history`] reads what happened before a snapshot. [`connection`] is the only HTTP code,
+//! [`decode`] the reader of its responses, [`pace`] the reconnect backoff, [`progress`] the status for the status store,
+//! [`cursor`] the position for the checkpoint, and [`author`] the attribution.
+
+mod appliers;
+pub(crate) mod author;
+mod classify;
+pub(crate) mod connection;
+pub(crate) mod cursor;
+mod decode;
+mod deliver;
+mod history;
+mod initial_events;
+mod memory;
+mod omitted;
+mod owned;
+mod pace;
+pub(crate) mod progress;
+mod replay;
+pub(crate) mod run;
+mod session;
+
+#[cfg(test)]
+mod run_tests;
+#[cfg(test)]
+mod session_properties;
+#[cfg(test)]
+mod session_tests;

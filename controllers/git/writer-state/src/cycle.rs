@@ -1,0 +1,271 @@
+//! The request for one Git cycle and its outcome, as plain values.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use manifests::plan::{EncryptReason, Listing, PlacementSource};
+use model::{CommitId, Layout, Millis, Refusal, ResourceId, Signature, TargetKey, TypeId};
+use serde::{Deserialize, Serialize};
+use status_store::{FolderState, ParentView, ProvedBy, PublicationErrorKind};
+
+use crate::message::TargetConfig;
+use crate::state::{Draft, PendingWrite, WriteId};
+
+/// Input of one Git cycle.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct CycleRequest {
+    /// Whether planning may use the cached base without reading the remote's refs first.
+    pub trusted: bool,
+    /// The last known tip, used to distinguish external commits from ours.
+    pub known_tip: Option<CommitId>,
+    /// Pushes that were never answered, oldest first: find out whether they landed.
+    #[serde(default)]
+    pub unanswered: Vec<Unanswered>,
+    /// Pushes of a previous writer that may have landed. The cycle determines which did, and then does nothing else.
+    pub doubtful: Vec<Unanswered>,
+    /// Time after which the cycle stops retrying, in milliseconds.
+    pub budget: Millis,
+    /// Whether planned writes may be pushed now.
+    pub publish: bool,
+    /// Whether to read the remote's refs even if there is nothing to write.
+    pub ls_remote: bool,
+    pub committer: Signature,
+    /// Every target on the branch, as it is configured now.
+    pub targets: Vec<Arc<TargetConfig>>,
+    /// Decided writes that are not on the remote, oldest first.
+    pub pending: Vec<Arc<PendingWrite>>,
+    /// Writes to decide, oldest first.
+    pub drafts: Vec<Arc<Draft>>,
+    /// The pending writes and drafts of evicted targets, which are dropped if the host refuses them.
+    #[serde(default)]
+    pub evicted: BTreeSet<WriteId>,
+    /// The saves that pending writes and drafts carry.
+    #[serde(default)]
+    pub saves: Vec<crate::save::SaveWrite>,
+    /// Questions about applied commits.
+    #[serde(default)]
+    pub history: crate::applier::HistoryQueries,
+    /// What edits of each shared folder are checked against.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub shared: BTreeMap<TargetKey, crate::applier::SharedFolder>,
+    /// For each folder, the objects that gaps left or that a controller owns. A scan finds out which have no document.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub unobserved: BTreeMap<TargetKey, Vec<ResourceId>>,
+}
+
+/// Result of one Git cycle.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct CycleOutcome {
+    /// The branch's position, if the cycle confirmed it.
+    pub base: Option<ProvedBase>,
+    /// The tip, if it is a new external commit.
+    pub foreign: Option<CommitId>,
+    /// Number of pushes that failed because the branch had moved.
+    #[serde(default)]
+    pub lost_races: u32,
+    /// Results of folder scans.
+    pub folders: Vec<FolderScan>,
+    /// Pending writes that were reapplied to a newer tip.
+    pub replayed: Vec<Replay>,
+    /// Drafts that were decided, in order; the rest waits.
+    pub drafts: Vec<DraftOutcome>,
+    /// The writes that reached the remote.
+    pub published: Option<Published>,
+    /// The writes of evicted targets that the host refused, and those that followed them.
+    #[serde(default)]
+    pub dropped: Vec<WriteId>,
+    /// Why commits were fetched, once for each fetch.
+    pub fetches: Vec<FetchReason>,
+    /// Those of the doubtful commits that are on the branch.
+    pub landed: BTreeSet<CommitId>,
+    /// The answers to the questions about applied commits.
+    #[serde(default)]
+    pub history: crate::applier::HistoryAnswers,
+    /// What went wrong.
+    pub cycle_error: Option<CycleError>,
+}
+
+/// Why commits were fetched from the remote.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FetchReason {
+    /// The local store was empty.
+    Initial,
+    /// A scheduled or requested ls-remote found external commits.
+    Refresh,
+    /// A push found that the branch had moved.
+    Moved,
+    /// The local store had grown too large and was replaced.
+    Renewal,
+    /// History was deepened to search for an unanswered push, or for the commit of a checkpoint.
+    Unanswered,
+}
+
+impl FetchReason {
+    /// Returns the metric label value.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Initial => "initial",
+            Self::Refresh => "refresh",
+            Self::Moved => "moved",
+            Self::Renewal => "renewal",
+            Self::Unanswered => "unanswered",
+        }
+    }
+}
+
+/// The branch's confirmed position on the remote.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProvedBase {
+    /// The tip, or `None` while the branch is not there.
+    pub commit: Option<CommitId>,
+    /// How the position was confirmed.
+    pub by: ProvedBy,
+    /// The parent branch, while the branch does not exist.
+    pub parent: Option<ParentView>,
+}
+
+/// Result of scanning a folder.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct FolderScan {
+    pub target: TargetKey,
+    /// The scanned commit; `None` if there is no commit yet.
+    pub commit: Option<CommitId>,
+    /// Whether the folder can be written.
+    pub state: FolderState,
+    /// The kustomization that governs the folder; `None` if there is no folder to scan.
+    pub layout: Option<Layout>,
+    /// Its encrypted files with outdated recipients.
+    #[serde(default)]
+    pub stale_recipients: Option<status_store::StaleRecipients>,
+    /// Those of the request's `unobserved` objects that have no document any more.
+    #[serde(default)]
+    pub removed: Vec<ResourceId>,
+}
+
+/// A push that was sent and not answered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unanswered {
+    /// The commit that was sent.
+    pub commit: CommitId,
+    /// The tip that the push was based on; the commit cannot be older than it.
+    pub on: Option<CommitId>,
+    /// The last write in the push, which also contains all earlier ones; `None` for a previous writer's push.
+    #[serde(default)]
+    pub through: Option<WriteId>,
+}
+
+/// Result of reapplying a pending write to a newer tip.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Replay {
+    pub id: WriteId,
+    /// The updated write; `None` if the newer tip already contains all of it, or all of it was refused.
+    pub write: Option<PendingWrite>,
+    /// Refusals on the newer tip. All have folder scope if the folder itself was refused.
+    pub refusals: Vec<Refusal>,
+}
+
+/// A draft's id and planning result.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct DraftOutcome {
+    pub id: WriteId,
+    pub result: DraftResult,
+}
+
+/// Result of planning one draft.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum DraftResult {
+    /// The folder was refused as a whole, with every issue.
+    FolderRefused(Vec<Refusal>),
+    /// The target is suspended, so nothing was planned.
+    Suspended,
+    /// Each object was classified.
+    Classified(Box<Verdict>),
+}
+
+/// Classification of a draft's objects.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Verdict {
+    /// The committed write; `None` if nothing differs from the branch.
+    pub write: Option<PendingWrite>,
+    /// Objects that could not be written.
+    #[serde(with = "crate::record::as_pairs")]
+    pub refused: BTreeMap<ResourceId, Refusal>,
+    /// Objects that are gone and whose documents the prune mode kept.
+    pub retained: BTreeSet<ResourceId>,
+    /// Counts for the remaining objects.
+    pub tally: Tally,
+    /// The first object that the planner left out, and why.
+    #[serde(default)]
+    pub left_out: Option<(ResourceId, String)>,
+    /// Empty unless the folder is shared.
+    #[serde(default)]
+    pub findings: crate::applier::Findings,
+}
+
+/// The writes that reached the remote.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Published {
+    /// The tip that the remote has now.
+    pub tip: CommitId,
+    /// Every pending write up to this one is on the remote.
+    pub through: WriteId,
+    /// Whether the push response or a later fetch confirmed the commit.
+    pub by: ProvedBy,
+}
+
+/// The error that ended a cycle.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CycleError {
+    pub kind: PublicationErrorKind,
+    /// Error message, safe to show to users.
+    pub message: String,
+    /// Minimum retry delay requested by the server, in milliseconds.
+    pub not_before: Option<Millis>,
+    /// The push that was sent and not answered.
+    pub unanswered: Option<Unanswered>,
+}
+
+/// Counts of planning results, without object identities.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Tally {
+    /// Documents by type and outcome. Refused and retained ones are counted from their objects instead.
+    #[serde(with = "crate::record::as_pairs")]
+    pub documents: BTreeMap<(TypeId, DocumentOutcome), u64>,
+    /// New documents by type and by the rule that chose their path.
+    #[serde(with = "crate::record::as_pairs")]
+    pub placements: BTreeMap<(TypeId, PlacementSource), u64>,
+    /// New files by whether a kustomization lists them.
+    #[serde(with = "crate::record::as_pairs")]
+    pub listings: BTreeMap<Listing, u64>,
+    /// Encrypted documents by reason.
+    #[serde(with = "crate::record::as_pairs")]
+    pub encrypted: BTreeMap<EncryptReason, u64>,
+}
+
+/// Outcome for a document whose object was neither refused nor retained.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DocumentOutcome {
+    /// It was written.
+    Written,
+    /// Removed because its object's deletion was observed.
+    DeletedLive,
+    /// Removed because a snapshot lacks its object.
+    DeletedSweep,
+    /// Already matches the live object.
+    Unchanged,
+    /// The folder has no place for it, by design.
+    LeftOut,
+}
+
+impl DocumentOutcome {
+    /// Returns the metric label value.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Written => "written",
+            Self::DeletedLive => "deleted_live",
+            Self::DeletedSweep => "deleted_sweep",
+            Self::Unchanged => "unchanged",
+            Self::LeftOut => "left_out",
+        }
+    }
+}

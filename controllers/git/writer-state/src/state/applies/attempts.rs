@@ -1,0 +1,495 @@
+//! The phases of an apply: flush, prepare, apply, and the retry after a failure.
+
+use model::{ClaimKey, Collection, CommitId, Millis, Now, TargetKey};
+use status_store::{ApplyFailure, FollowedCommit};
+
+use super::{Applier, Attempt, Control, Followed, Phase, Reasons, Retry, Tips, Window};
+use crate::applier::{AppliedRevision, ApplierReport, OperationFacts, Trigger};
+use crate::state::{BranchState, CycleState, Targets, WriteId};
+
+const FIRST_BACKOFF: Millis = 10_000;
+const LONGEST_BACKOFF: Millis = 300_000;
+/// How long a due apply waits for a requested snapshot, which may bring edits that the apply would revert.
+pub(super) const RESYNC_WAIT: Millis = 10_000;
+/// How many closed windows are kept for late events.
+const MAX_WINDOWS: usize = 8;
+
+impl BranchState {
+    pub(in crate::state) fn take_report(
+        &mut self,
+        now: Now,
+        claim: &ClaimKey,
+        report: ApplierReport,
+    ) {
+        let tip = self.tip().cloned();
+        let tips = &self.applies.tips;
+        let Some(applier) = self.applies.appliers.get_mut(claim) else {
+            return;
+        };
+        match report {
+            ApplierReport::InControl { held_by } => {
+                if matches!(applier.control, Control::Releasing | Control::Lost) {
+                    applier.is_unverified = true;
+                    applier.due.add(Reasons::CONVERGE);
+                }
+                if let Phase::Released { .. } = applier.phase {
+                    applier.phase = Phase::Idle;
+                }
+                if held_by.is_some() {
+                    applier.cancel_attempt();
+                }
+                applier.control = Control::Held { held_by };
+                // The applier has been following the branch by itself.
+                applier.base = applier.base.take().or(tip);
+            }
+            ApplierReport::NotInControl => {
+                applier.control = Control::Lost;
+                applier.cancel_attempt();
+            }
+            ApplierReport::Release if applier.control == Control::Releasing => {}
+            ApplierReport::Release => {
+                applier.control = Control::Releasing;
+                applier.cancel_attempt();
+            }
+            ApplierReport::Read(request) => applier.read_done = applier.read_done.max(request),
+            ApplierReport::Confirm {
+                attempt: number,
+                commit,
+            } => {
+                if let Phase::Preparing { attempt, offered } = &mut applier.phase
+                    && attempt.number == number
+                {
+                    *offered = Some(commit);
+                }
+            }
+            ApplierReport::Undelivered {
+                attempt: number,
+                message,
+            } => {
+                if matches!(&applier.phase, Phase::Preparing { attempt, .. } if attempt.number == number)
+                {
+                    applier.cancel_attempt();
+                    applier.back_off(now, message, false);
+                }
+            }
+            ApplierReport::Discovered => applier.discover(),
+            ApplierReport::Unresolved(more) => {
+                if let Phase::Applying {
+                    facts,
+                    is_unresolved,
+                    ..
+                } = &mut applier.phase
+                {
+                    facts.add(more);
+                    *is_unresolved = true;
+                }
+            }
+            ApplierReport::Completed {
+                result,
+                facts,
+                fences,
+            } => {
+                applier.discover();
+                let applied = result.as_ref().ok();
+                self.ls_remote_wanted |=
+                    applied.is_some_and(|applied| tips.position(&applied.commit).is_none());
+                applier.complete(now, result, facts, fences, (tips, &self.targets));
+            }
+            ApplierReport::Follow(commit) => {
+                let position = tips.position(&commit);
+                applier.followed.entry(commit).or_insert(Followed {
+                    position: position.unwrap_or(tips.newest),
+                    state: FollowedCommit::Applying,
+                    is_doubted: position.unwrap_or_default() < tips.newest_foreign,
+                });
+                applier.due.add(Reasons::CONVERGE);
+            }
+            ApplierReport::Unfollow(commit) => drop(applier.followed.remove(&commit)),
+            ApplierReport::Trigger(Trigger::Interval) => applier.due.add(Reasons::INTERVAL),
+            ApplierReport::Trigger(Trigger::Inputs) => {
+                applier.due.add(Reasons::INPUTS);
+                // The change may be the fix.
+                if let Some(retry) = &mut applier.retry {
+                    (retry.attempts, retry.at) = (0, 0);
+                }
+            }
+            ApplierReport::Fetched(commit) => {
+                self.ls_remote_wanted |= tips.position(&commit).is_none();
+                applier.fetched = Some((commit, now.monotonic));
+            }
+        }
+    }
+
+    /// Returns what keeps a due apply from starting, other than its backoff.
+    pub(super) fn hold_of(&self, applier: &Applier) -> Option<String> {
+        let now = self.applies.now.monotonic;
+        let needs_resync = |key| {
+            self.targets
+                .get(key)
+                .is_some_and(|target| !target.resync_needed().is_empty())
+        };
+        let may_wait = applier
+            .due_since
+            .is_none_or(|since| now < since.monotonic + RESYNC_WAIT);
+        let hold = match &applier.control {
+            Control::Held {
+                held_by: Some(hold),
+            } => hold,
+            Control::Unreported | Control::Lost | Control::Releasing => {
+                "the claim does not hold the applier"
+            }
+            Control::Held { held_by: None } if applier.targets.is_empty() => {
+                "no GitTarget names the claim"
+            }
+            _ if self.is_winding_down() => "the operator is shutting down",
+            _ if self.tip().is_none() => "the branch is not on the remote yet",
+            _ if self.saves.is_collecting() => "a CommitRequest is collecting changes",
+            _ if !applier.parked.is_empty() => "removals are being classified",
+            _ if may_wait && applier.targets.iter().any(needs_resync) => "a resync is pending",
+            _ => return None,
+        };
+        Some(hold.to_owned())
+    }
+
+    pub(super) fn advance_attempt(&mut self, now: Now, claim: &ClaimKey) {
+        let Some(mut applier) = self.applies.appliers.remove(claim) else {
+            return;
+        };
+        if applier.catch_up_at().is_some_and(|at| at <= now.monotonic) {
+            applier.behind_since = None;
+            applier.due.add(Reasons::CONVERGE);
+        }
+        if applier.unanswered() != Reasons::NONE {
+            applier.due_since.get_or_insert(now);
+        }
+        self.answer_offer(now, &mut applier);
+        self.start_flush(now, &mut applier);
+        self.end_flush(&mut applier);
+        self.protect_unpushed_snapshots(&mut applier);
+        if applier.unanswered() == Reasons::NONE {
+            applier.due_since = None;
+        }
+        self.applies.appliers.insert(claim.clone(), applier);
+    }
+
+    fn start_flush(&mut self, now: Now, applier: &mut Applier) {
+        let is_due = applier.due != Reasons::NONE
+            && applier
+                .retry
+                .as_ref()
+                .is_none_or(|retry| retry.at <= now.monotonic)
+            && self.hold_of(applier).is_none();
+        let is_released = applier.control == Control::Releasing && applier.parked.is_empty();
+        if matches!(applier.phase, Phase::Idle) && (is_due || is_released) {
+            self.close_window(now);
+            applier.phase = Phase::Flushing { mark: self.next_id };
+        }
+    }
+
+    fn end_flush(&mut self, applier: &mut Applier) {
+        let Phase::Flushing { mark } = applier.phase else {
+            return;
+        };
+        let is_flushed = self.is_settled_before(mark);
+        if !(is_flushed || self.may_skip_flush(applier))
+            || applier
+                .followed
+                .values()
+                .any(|followed| followed.is_doubted)
+        {
+            return;
+        }
+        let tip = self.tip().cloned();
+        if applier.control == Control::Releasing {
+            applier.base = None;
+            applier.next_base = None;
+            applier.phase = Phase::Released { tip };
+            return;
+        }
+        applier.phase = Phase::Idle;
+        let can_start =
+            applier.control == Control::Held { held_by: None } && !applier.targets.is_empty();
+        let Some(commit) = tip.filter(|_| can_start && !self.is_winding_down()) else {
+            return;
+        };
+        let mut reasons = std::mem::take(&mut applier.due);
+        if !is_flushed {
+            // Only an apply after the push can restore what this one reverts.
+            reasons.remove(Reasons::REPAIR);
+            reasons.add(Reasons::CONVERGE);
+            applier.due.add(Reasons::REPAIR);
+        }
+        let position = self.applies.tips.newest;
+        let applied = applier
+            .applied
+            .clone()
+            .filter(|applied| applied.commit == commit);
+        // A base that this writer never saw as the tip may have been dropped by a forced push, and still be live.
+        let base = applier.next_base.as_ref().map(|next| &next.commit);
+        let base = base.or(applier.base.as_ref());
+        let is_base_known = base.is_none_or(|base| self.applies.tips.position(base).is_some());
+        if let Some(applied) = applied.filter(|_| reasons == Reasons::CONVERGE && is_base_known) {
+            return applier.succeed(
+                self.applies.now,
+                &applied,
+                position,
+                (&self.applies.tips, &self.targets),
+            );
+        }
+        self.applies.attempts += 1;
+        let attempt = Attempt {
+            number: self.applies.attempts,
+            commit,
+            position,
+            mark: if is_flushed { mark } else { WriteId::FIRST },
+            reasons,
+        };
+        applier.phase = Phase::Preparing {
+            attempt,
+            offered: None,
+        };
+    }
+
+    fn is_settled_before(&self, mark: WriteId) -> bool {
+        self.drafts.front().is_none_or(|draft| draft.id >= mark)
+            && self.pending.front().is_none_or(|write| write.id >= mark)
+    }
+
+    /// Confirms the flushed tip or a later one, unless somebody else has pushed after it.
+    fn answer_offer(&mut self, now: Now, applier: &mut Applier) {
+        let Phase::Preparing {
+            attempt,
+            offered: Some(commit),
+        } = &applier.phase
+        else {
+            return;
+        };
+        let tips = &self.applies.tips;
+        let position = tips.position(commit);
+        if position.is_none() && self.cycle == CycleState::Runs {
+            return;
+        }
+        let has_moved = tips.newest_foreign > attempt.position;
+        let usable = position.filter(|at| *at >= attempt.position.max(tips.newest_foreign));
+        let Some(position) = usable.filter(|_| !self.is_winding_down()) else {
+            let message = format!(
+                "the applier's source is at commit {}, and commit {} is to be applied",
+                commit.short(),
+                attempt.commit.short()
+            );
+            applier.cancel_attempt();
+            self.ls_remote_wanted = true;
+            if !has_moved {
+                applier.back_off(now, message, true);
+            }
+            return;
+        };
+        let mut attempt = Attempt {
+            commit: commit.clone(),
+            position,
+            ..attempt.clone()
+        };
+        if applier.due.has(Reasons::FOREIGN) {
+            applier.due.remove(Reasons::FOREIGN);
+            attempt.reasons.add(Reasons::FOREIGN);
+        }
+        applier.edits.retain(|_, edits| {
+            edits.retain(|edit| edit.write >= attempt.mark);
+            !edits.is_empty()
+        });
+        applier.phase = Phase::Applying {
+            facts: OperationFacts {
+                attempted: vec![attempt.commit.clone()],
+                force: false,
+            },
+            attempt: Some(attempt),
+            is_unresolved: false,
+        };
+    }
+}
+
+impl Applier {
+    /// Ends a flush or a preparation. A running operation goes on.
+    pub(super) fn cancel_attempt(&mut self) {
+        if !matches!(self.phase, Phase::Applying { .. }) {
+            self.due = self.unanswered();
+            self.phase = Phase::Idle;
+        }
+    }
+
+    fn discover(&mut self) {
+        if !matches!(self.phase, Phase::Applying { .. }) {
+            self.cancel_attempt();
+            self.phase = Phase::Applying {
+                attempt: None,
+                facts: OperationFacts::default(),
+                is_unresolved: false,
+            };
+        }
+    }
+
+    fn complete(
+        &mut self,
+        now: Now,
+        result: Result<AppliedRevision, String>,
+        more: OperationFacts,
+        fences: Vec<(TargetKey, Collection, String)>,
+        (tips, targets): (&Tips, &Targets),
+    ) {
+        let Phase::Applying {
+            attempt, mut facts, ..
+        } = std::mem::take(&mut self.phase)
+        else {
+            return;
+        };
+        facts.add(more);
+        facts.add(OperationFacts {
+            attempted: result
+                .iter()
+                .map(|applied| applied.commit.clone())
+                .collect(),
+            force: false,
+        });
+        if facts.attempted.is_empty() {
+            facts.attempted.clone_from(&self.recorded_attempts);
+        }
+        let fences = fences.into_iter();
+        let fences = fences
+            .filter_map(|(target, collection, at)| Some(((target, collection), at.parse().ok()?)));
+        // An operation that applied an older commit, whole or in part, took the cluster back.
+        let position = |commit: &CommitId| tips.position(commit);
+        let oldest = facts
+            .attempted
+            .iter()
+            .filter(|commit| position(commit).is_some())
+            .min_by_key(|commit| position(commit));
+        if let Some(oldest) =
+            oldest.filter(|oldest| position(oldest) < self.base.as_ref().and_then(position))
+        {
+            (self.base, self.next_base) = (Some(oldest.clone()), None);
+        }
+        if !self.edits.is_empty() {
+            self.exposed_until = now.monotonic + super::events::UNFENCED;
+        }
+        self.windows.push_back(Window {
+            facts,
+            fences: fences.collect(),
+            closed_at: now.monotonic,
+            base: self.base.clone(),
+        });
+        if self.windows.len() > MAX_WINDOWS {
+            self.windows.pop_front();
+        }
+        self.applied = result.as_ref().ok().cloned();
+        let Some(attempt) = attempt else {
+            // Somebody else's operation may have applied any commit, also an older one.
+            self.is_unverified = true;
+            self.due.add(Reasons::CONVERGE);
+            match &result {
+                Ok(applied) if position(&applied.commit).is_some() => {
+                    self.move_base(now, &applied.commit, targets);
+                }
+                Ok(applied) => (self.base, self.next_base) = (Some(applied.commit.clone()), None),
+                Err(_) => {}
+            }
+            return;
+        };
+        let is_other_commit = result.is_ok();
+        let failure = match result {
+            Ok(applied) => match tips
+                .position(&applied.commit)
+                .filter(|at| *at >= attempt.position)
+            {
+                Some(position) => return self.succeed(now, &applied, position, (tips, targets)),
+                None => format!(
+                    "the applier applied {} instead of commit {}",
+                    applied.revision,
+                    attempt.commit.short()
+                ),
+            },
+            Err(message) => message,
+        };
+        self.due.add(attempt.reasons);
+        self.is_unverified = true;
+        self.back_off(now, failure, is_other_commit);
+        // A newer commit may be the fix.
+        if let Some(retry) = self
+            .retry
+            .as_mut()
+            .filter(|_| tips.newest_foreign > attempt.position)
+        {
+            (retry.attempts, retry.at) = (0, 0);
+        }
+    }
+
+    /// Notes that the tip at this position is applied.
+    fn succeed(
+        &mut self,
+        now: Now,
+        applied: &AppliedRevision,
+        position: u64,
+        (tips, targets): (&Tips, &Targets),
+    ) {
+        self.retry = None;
+        self.due_since = None;
+        self.is_unverified = false;
+        if position == tips.newest {
+            self.behind_since = None;
+        }
+        if position >= tips.newest_foreign {
+            self.due.remove(Reasons::FOREIGN);
+        }
+        let followed = self.followed.values_mut();
+        for followed in
+            followed.filter(|followed| followed.is_open() && followed.position <= position)
+        {
+            if followed.is_doubted {
+                self.due.add(Reasons::CONVERGE);
+            } else {
+                let revision = applied.revision.clone();
+                followed.state = FollowedCommit::Applied { revision };
+            }
+        }
+        let base = self.base.as_ref().and_then(|base| tips.position(base));
+        if base.is_some_and(|base| base >= tips.newest_foreign) && self.next_base.is_none() {
+            // Only commits of ours lie between, and those leave nothing behind.
+            self.base = Some(applied.commit.clone());
+        } else {
+            self.move_base(now, &applied.commit, targets);
+        }
+    }
+
+    fn back_off(&mut self, now: Now, message: String, is_other_commit: bool) {
+        let before = self.retry.take();
+        let attempts = before.as_ref().map_or(0, |retry| retry.attempts);
+        let wait = (FIRST_BACKOFF << attempts.min(10)).min(LONGEST_BACKOFF);
+        for followed in self
+            .followed
+            .values_mut()
+            .filter(|followed| followed.is_open())
+        {
+            followed.state = FollowedCommit::Retrying(message.clone());
+        }
+        self.retry = Some(Retry {
+            failure: ApplyFailure {
+                message,
+                since: before.map_or(now.wall, |retry| retry.failure.since),
+                retry_at: now.after(wait).wall,
+                is_other_commit,
+            },
+            attempts: attempts + 1,
+            at: now.after(wait).monotonic,
+        });
+    }
+}
+
+impl OperationFacts {
+    pub(super) fn add(&mut self, more: Self) {
+        self.force |= more.force;
+        let new = more.attempted.into_iter();
+        let new: Vec<CommitId> = new
+            .filter(|commit| !self.attempted.contains(commit))
+            .collect();
+        self.attempted.extend(new);
+    }
+}

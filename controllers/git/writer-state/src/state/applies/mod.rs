@@ -1,0 +1,568 @@
+//! When each applier on the branch is asked to apply, and what becomes of its writes.
+//!
+//! [`attempts`] runs the phases of an apply, [`events`] decides which watch events are edits, [`snapshots`] keeps a
+//! snapshot from undoing unapplied commits, [`outage`] applies while pushes fail, and [`view`] publishes the state.
+//! [`observed`] follows what appliers do on their own. A folder without a claim has the same state as one with a claim, and never starts an attempt.
+
+mod attempts;
+mod events;
+mod observed;
+mod outage;
+mod snapshots;
+mod view;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use model::{ClaimKey, Collection, CommitId, FieldPath, Millis, Now, ResourceId, TargetKey};
+use status_store::{ApplyCounts, ApplyFailure, ApplyReason, FollowedCommit, Leftover};
+
+use super::{BranchState, WriteId};
+use crate::applier::{AppliedRevision, HistoryQueries, OperationFacts, RangeQuery};
+use crate::cycle::CycleOutcome;
+use crate::effect::Occurrence;
+use crate::message::TargetConfig;
+use events::Parked;
+use observed::Observed;
+
+/// How long an applier is remembered after its last target, so that its hand-back can ask for a flush.
+const LINGER: Millis = 60_000;
+/// How many tips are remembered.
+const MAX_TIPS: usize = 1024;
+
+/// The appliers of a branch.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Applies {
+    appliers: BTreeMap<ClaimKey, Applier>,
+    /// The shared folders without a claim.
+    unclaimed: BTreeMap<TargetKey, Applier>,
+    tips: Tips,
+    attempts: u64,
+    /// Numbers the requests to observers.
+    reads: u64,
+    occurrences: Vec<Occurrence>,
+    /// The time of the current step. The replay of a journal passes other times around.
+    pub(super) now: Now,
+    /// Whether the journal is being replayed.
+    pub(super) is_replaying: bool,
+}
+
+/// The tips that the branch had, numbered in order. A later tip contains an earlier one, short of a forced push.
+#[derive(Debug, Clone, Default)]
+struct Tips {
+    known: VecDeque<(u64, CommitId)>,
+    newest: u64,
+    newest_foreign: u64,
+}
+
+impl Tips {
+    fn position(&self, commit: &CommitId) -> Option<u64> {
+        let found = self.known.iter().rfind(|(_, known)| known == commit);
+        found.map(|(position, _)| *position)
+    }
+
+    /// Returns whether the commit is new as the tip.
+    fn push(&mut self, commit: &CommitId) -> bool {
+        if self.known.back().is_some_and(|(_, tip)| tip == commit) {
+            return false;
+        }
+        self.newest += 1;
+        self.known.push_back((self.newest, commit.clone()));
+        if self.known.len() > MAX_TIPS {
+            self.known.pop_front();
+        }
+        true
+    }
+}
+
+/// The state of one claim's applier, or of the appliers of one folder without a claim. Times are monotonic.
+#[derive(Debug, Clone, Default)]
+struct Applier {
+    targets: BTreeSet<TargetKey>,
+    /// One for each target.
+    observed: BTreeMap<TargetKey, Observed>,
+    is_unclaimed: bool,
+    /// Whether the first base was the tip, for lack of an applier that names its commit.
+    is_base_assumed: bool,
+    known_since: Millis,
+    /// When the last target left.
+    unused_since: Option<Millis>,
+    catch_up_after: Option<Millis>,
+    control: Control,
+    phase: Phase,
+    due: Reasons,
+    due_since: Option<Now>,
+    /// When the first push of ours since the last apply landed.
+    behind_since: Option<Millis>,
+    retry: Option<Retry>,
+    applied: Option<AppliedRevision>,
+    /// The last commit that the cluster is known to have matched.
+    base: Option<CommitId>,
+    /// Without a claim, the base when no edit was last waiting to be published.
+    backlog_base: Option<CommitId>,
+    /// Whether the cluster may be behind for a cause that no reason names: a start, or somebody else's operation.
+    is_unverified: bool,
+    /// Until when the watch may still report that the last apply overwrote an edit. The base stays meanwhile.
+    exposed_until: Millis,
+    /// An applied commit that becomes the base once its leftovers are known.
+    next_base: Option<NextBase>,
+    /// Collections whose last snapshot was compared with an older commit.
+    owed: BTreeSet<(TargetKey, Collection)>,
+    leftovers: BTreeSet<Leftover>,
+    /// User edits that no confirmed operation contains yet.
+    edits: BTreeMap<(TargetKey, ResourceId), Vec<Edit>>,
+    /// Without a claim, the write before which `edits` has been cleared.
+    forgotten_before: Option<WriteId>,
+    /// Writes that make an apply due once they are published.
+    after_push: BTreeMap<WriteId, Reasons>,
+    /// Refused objects for which an apply was requested.
+    reapplied: BTreeSet<(TargetKey, ResourceId)>,
+    /// Closed apply windows, oldest first.
+    windows: VecDeque<Window>,
+    /// What the last operation of an earlier process attempted.
+    recorded_attempts: Vec<CommitId>,
+    parked: VecDeque<Parked>,
+    read_request: u64,
+    read_done: u64,
+    followed: BTreeMap<CommitId, Followed>,
+    counts: ApplyCounts,
+    /// The last commit that the applier's source fetched, and when that was reported.
+    fetched: Option<(CommitId, Millis)>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+enum Control {
+    /// No dispatcher has reported yet.
+    #[default]
+    Unreported,
+    Lost,
+    Held {
+        held_by: Option<String>,
+    },
+    Releasing,
+}
+
+#[derive(Debug, Clone, Default)]
+enum Phase {
+    #[default]
+    Idle,
+    /// Every write before `mark` is being published.
+    Flushing {
+        mark: WriteId,
+    },
+    Preparing {
+        attempt: Attempt,
+        /// A commit to confirm that the running cycle may be pushing.
+        offered: Option<CommitId>,
+    },
+    Applying {
+        attempt: Option<Attempt>,
+        facts: OperationFacts,
+        is_unresolved: bool,
+    },
+    Released {
+        tip: Option<CommitId>,
+    },
+}
+
+#[derive(Debug, Clone)]
+struct Attempt {
+    number: u64,
+    commit: CommitId,
+    position: u64,
+    mark: WriteId,
+    reasons: Reasons,
+}
+
+/// The causes for an apply.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct Reasons(u8);
+
+impl Reasons {
+    const NONE: Self = Self(0);
+    const REPAIR: Self = Self(1);
+    const FOREIGN: Self = Self(2);
+    const REFUSAL: Self = Self(4);
+    /// A new document: applying it marks its object, so that it can be pruned later.
+    const ADOPT: Self = Self(8);
+    /// The only cause that needs no apply if the tip is applied already.
+    const CONVERGE: Self = Self(16);
+    const INPUTS: Self = Self(32);
+    const INTERVAL: Self = Self(64);
+    const CATCH_UP: Self =
+        Self(Self::ADOPT.0 | Self::CONVERGE.0 | Self::INPUTS.0 | Self::INTERVAL.0);
+
+    fn add(&mut self, other: Self) {
+        self.0 |= other.0;
+    }
+
+    fn remove(&mut self, other: Self) {
+        self.0 &= !other.0;
+    }
+
+    fn has(self, other: Self) -> bool {
+        self.0 & other.0 != 0
+    }
+
+    fn list(self) -> Vec<ApplyReason> {
+        let all = [
+            (Self::REPAIR, ApplyReason::Repair),
+            (Self::FOREIGN, ApplyReason::ForeignCommit),
+            (Self::REFUSAL, ApplyReason::Refusal),
+            (Self::CATCH_UP, ApplyReason::CatchUp),
+        ];
+        let due = all.into_iter().filter(|(cause, _)| self.has(*cause));
+        due.map(|(_, reason)| reason).collect()
+    }
+}
+
+#[derive(Debug, Clone)]
+struct Retry {
+    failure: ApplyFailure,
+    attempts: u32,
+    at: Millis,
+}
+
+#[derive(Debug, Clone)]
+struct NextBase {
+    commit: CommitId,
+    queries: Vec<RangeQuery>,
+    /// Collections that lost objects or fields in Git and have not been listed since.
+    unlisted: BTreeSet<(TargetKey, Collection)>,
+    give_up_at: Millis,
+}
+
+#[derive(Debug, Clone)]
+struct Edit {
+    field: FieldPath,
+    /// No later than the write that publishes it.
+    write: WriteId,
+    /// Whether an apply has reverted it, or may have before this process started.
+    is_overwritten: bool,
+}
+
+#[derive(Debug, Clone)]
+struct Window {
+    facts: OperationFacts,
+    fences: BTreeMap<(TargetKey, Collection), u128>,
+    closed_at: Millis,
+    /// The base while the window was open.
+    base: Option<CommitId>,
+}
+
+#[derive(Debug, Clone)]
+struct Followed {
+    position: u64,
+    state: FollowedCommit,
+    /// Whether somebody else pushed since the commit was last found on the branch.
+    is_doubted: bool,
+}
+
+impl Applies {
+    fn of_target(&mut self, target: &TargetKey) -> Option<&mut Applier> {
+        let mut claimed = self.appliers.values_mut();
+        (self.unclaimed.get_mut(target))
+            .or_else(|| claimed.find(|applier| applier.targets.contains(target)))
+    }
+
+    fn get(&self, target: &TargetKey) -> Option<&Applier> {
+        let mut claimed = self.appliers.values();
+        (self.unclaimed.get(target))
+            .or_else(|| claimed.find(|applier| applier.targets.contains(target)))
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Applier> {
+        self.appliers.values().chain(self.unclaimed.values())
+    }
+
+    pub(super) fn take_occurrences(&mut self) -> impl Iterator<Item = Occurrence> {
+        self.occurrences.drain(..)
+    }
+
+    /// Returns whether a flush is waiting, which suspends the push cooldown.
+    pub(super) fn is_flushing(&self) -> bool {
+        let mut appliers = self.appliers.values();
+        appliers.any(|applier| matches!(applier.phase, Phase::Flushing { .. }))
+    }
+
+    pub(super) fn has_queries(&self) -> bool {
+        self.all().any(Applier::has_queries)
+    }
+
+    pub(super) fn parked_bytes(&self, item_charge: usize) -> usize {
+        let parked = self.all().flat_map(|applier| &applier.parked);
+        parked.map(|parked| parked.size() + item_charge).sum()
+    }
+
+    /// Counts the parked changes of one target, or of all.
+    pub(super) fn parked_count(&self, target: Option<&TargetKey>) -> usize {
+        let parked = self.all().flat_map(|applier| &applier.parked);
+        let changes = parked.filter(|parked| parked.is_change());
+        changes
+            .filter(|parked| target.is_none_or(|target| parked.target() == target))
+            .count()
+    }
+
+    /// Returns the earliest timer that has not fired.
+    pub(super) fn next_deadline(&self) -> Option<Millis> {
+        let timers = self.all().flat_map(|applier| {
+            let own = [
+                applier.unused_since.map(|since| since + LINGER),
+                applier.retry.as_ref().map(|retry| retry.at),
+                applier.catch_up_at(),
+                Some(applier.exposed_until),
+                applier.next_base.as_ref().map(|next| next.give_up_at),
+                applier
+                    .due_since
+                    .map(|since| since.monotonic + attempts::RESYNC_WAIT),
+            ];
+            own.into_iter()
+                .flatten()
+                .chain(applier.parked.iter().map(|parked| parked.wait_until))
+        });
+        timers.filter(|at| *at > self.now.monotonic).min()
+    }
+}
+
+impl Applier {
+    fn has_queries(&self) -> bool {
+        self.parked.iter().any(Parked::needs_query)
+            || self
+                .observed
+                .values()
+                .any(|observed| !observed.unchecked.is_empty())
+            || self
+                .next_base
+                .as_ref()
+                .is_some_and(|next| !next.queries.is_empty())
+            || self.followed.values().any(|followed| followed.is_doubted)
+    }
+
+    fn catch_up_at(&self) -> Option<Millis> {
+        Some(self.behind_since?.saturating_add(self.catch_up_after?))
+    }
+
+    /// Returns the due reasons together with those of the attempt in flight.
+    fn unanswered(&self) -> Reasons {
+        let mut reasons = self.due;
+        if let Phase::Preparing { attempt, .. }
+        | Phase::Applying {
+            attempt: Some(attempt),
+            ..
+        } = &self.phase
+        {
+            reasons.add(attempt.reasons);
+        }
+        reasons
+    }
+
+    /// Returns whether Git may contain something that the cluster does not.
+    fn is_git_ahead(&self) -> bool {
+        let reasons = self.unanswered();
+        self.is_unverified
+            || reasons.has(Reasons::FOREIGN)
+            || reasons.has(Reasons::REPAIR)
+            || matches!(self.phase, Phase::Applying { .. })
+    }
+}
+
+impl BranchState {
+    /// Follows a target's new settings. Called before they take effect.
+    pub(super) fn coordinate(&mut self, now: Now, config: &TargetConfig) {
+        let before = self.targets.config(&config.key);
+        let before = before
+            .as_ref()
+            .and_then(|before| before.coordination.as_ref());
+        let coordination = config.coordination.as_ref();
+        if before.map(|it| &it.claim) != coordination.map(|it| &it.claim) {
+            self.end_coordination(now, &config.key);
+        }
+        let Some(coordination) = coordination else {
+            return;
+        };
+        let known_since = self.applies.now.monotonic;
+        let recorded = &coordination.recorded;
+        let new = || Applier {
+            known_since,
+            is_unclaimed: coordination.claim.is_none(),
+            due: if recorded.repair_pending {
+                Reasons::REPAIR
+            } else {
+                Reasons::NONE
+            },
+            applied: recorded.applied.clone().map(|commit| AppliedRevision {
+                revision: commit.to_string(),
+                commit,
+            }),
+            base: recorded.base_commit.clone(),
+            is_unverified: true,
+            leftovers: recorded.leftovers.iter().cloned().collect(),
+            recorded_attempts: recorded.attempted.clone(),
+            ..Applier::default()
+        };
+        let applier = match &coordination.claim {
+            Some((claim, _)) => self
+                .applies
+                .appliers
+                .entry(claim.clone())
+                .or_insert_with(new),
+            None => self
+                .applies
+                .unclaimed
+                .entry(config.key.clone())
+                .or_insert_with(new),
+        };
+        applier.catch_up_after = coordination.catch_up_after;
+        applier.unused_since = None;
+        if applier.targets.insert(config.key.clone()) {
+            applier.due.add(Reasons::CONVERGE);
+            applier
+                .observed
+                .insert(config.key.clone(), Observed::new(recorded));
+        }
+    }
+
+    /// Takes a target from its applier, while the target is still configured.
+    pub(super) fn end_coordination(&mut self, now: Now, target: &TargetKey) {
+        self.release_parked(now, Some(target));
+        self.applies.unclaimed.remove(target);
+        let since = self.applies.now.monotonic;
+        let Some(applier) = self.applies.of_target(target) else {
+            return;
+        };
+        applier.targets.remove(target);
+        applier.observed.remove(target);
+        applier.edits.retain(|(of, _), _| of != target);
+        applier.reapplied.retain(|(of, _)| of != target);
+        applier.owed.retain(|(of, _)| of != target);
+        if applier.targets.is_empty() {
+            applier.unused_since = Some(since);
+        }
+    }
+
+    /// Notes where a cycle found or left the branch. Called before the rest of the outcome is taken.
+    pub(super) fn note_tip(&mut self, outcome: &CycleOutcome) {
+        let Some(tip) = outcome.base.as_ref().and_then(|base| base.commit.as_ref()) else {
+            return;
+        };
+        let Applies {
+            tips,
+            appliers,
+            unclaimed,
+            now,
+            ..
+        } = &mut self.applies;
+        let is_first = tips.known.is_empty();
+        let pushed = outcome.published.as_ref().map(|published| &published.tip);
+        let foreign = outcome
+            .foreign
+            .as_ref()
+            .or((pushed != Some(tip)).then_some(tip));
+        // A push of ours in the same cycle is before the other commit if it is not the tip.
+        if let Some(pushed) = pushed.filter(|pushed| *pushed != tip) {
+            tips.push(pushed);
+        }
+        let is_foreign = foreign.is_some_and(|foreign| tips.push(foreign)) && !is_first;
+        if is_foreign {
+            tips.newest_foreign = tips.newest;
+        }
+        tips.push(tip);
+        for applier in appliers.values_mut().chain(unclaimed.values_mut()) {
+            if is_foreign {
+                applier.due.add(Reasons::FOREIGN);
+                if let Some(retry) = &mut applier.retry {
+                    (retry.attempts, retry.at) = (0, 0);
+                }
+            }
+            if pushed.is_some() {
+                applier.behind_since.get_or_insert(now.monotonic);
+            }
+            applier.take_answers(&outcome.history, &mut self.targets);
+            for followed in applier.followed.values_mut() {
+                followed.is_doubted |= is_foreign && followed.is_open();
+            }
+        }
+    }
+
+    /// Notes that a write is on the remote, or needs no commit after all.
+    pub(super) fn note_write_settled(&mut self, write: WriteId, is_published: bool) {
+        for applier in self.applies.appliers.values_mut() {
+            if let Some(reasons) = applier.after_push.remove(&write).filter(|_| is_published) {
+                applier.due.add(reasons);
+            }
+        }
+    }
+
+    /// Returns the questions for the next cycle.
+    pub(super) fn history_queries(&self) -> HistoryQueries {
+        let mut queries = HistoryQueries::default();
+        for applier in self.applies.all() {
+            for (key, observed) in applier
+                .observed
+                .iter()
+                .filter(|(_, it)| !it.unchecked.is_empty())
+            {
+                let objects = observed.unchecked.keys().cloned().collect();
+                queries
+                    .documents
+                    .extend(self.targets.config(key).map(|target| (target, objects)));
+            }
+            let removals = applier
+                .parked
+                .iter()
+                .filter_map(|parked| parked.query(&self.targets));
+            queries.removals.extend(removals);
+            queries.ranges.extend(
+                applier
+                    .next_base
+                    .iter()
+                    .flat_map(|next| next.queries.clone()),
+            );
+            let doubted = applier
+                .followed
+                .iter()
+                .filter(|(_, followed)| followed.is_doubted);
+            queries
+                .followed
+                .extend(doubted.map(|(commit, _)| commit.clone()));
+        }
+        queries
+    }
+
+    /// Does whatever has become possible. Called at the end of every step.
+    pub(super) fn advance_applies(&mut self, now: Now) {
+        if self.applies.all().next().is_none() {
+            return;
+        }
+        let is_expired = |since: Millis| since + LINGER <= now.monotonic;
+        self.applies
+            .appliers
+            .retain(|_, applier| !applier.unused_since.is_some_and(is_expired));
+        self.release_parked(now, None);
+        for claim in self.applies.appliers.keys().cloned().collect::<Vec<_>>() {
+            self.advance_attempt(now, &claim);
+        }
+        self.advance_unclaimed(now);
+        let tip = self.tip().cloned();
+        let Applies {
+            appliers,
+            unclaimed,
+            ..
+        } = &mut self.applies;
+        for applier in appliers.values_mut().chain(unclaimed.values_mut()) {
+            applier.advance_base(now, tip.as_ref(), &mut self.targets);
+        }
+    }
+
+    fn tip(&self) -> Option<&CommitId> {
+        self.base.as_ref()?.commit.as_ref()
+    }
+}
+
+impl Followed {
+    fn is_open(&self) -> bool {
+        matches!(
+            self.state,
+            FollowedCommit::Applying | FollowedCommit::Retrying(_)
+        )
+    }
+}

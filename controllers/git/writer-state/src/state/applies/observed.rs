@@ -1,0 +1,514 @@
+//! What the appliers of a folder do on their own, as far as the target's observer has read it.
+//!
+//! A reading only shows the present. Each change of an applier's attempt therefore closes a window, and a watch event
+//! up to the window's fence is judged by the commits on both sides of it, however late it arrives.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use model::{
+    ApplierOwner, Change, Collection, CommitId, Delivery, Millis, Namespace, Now, ResourceId,
+    Snapshot, TargetKey, Writer,
+};
+use status_store::{Leftover, ReadRequest};
+
+use super::events::UNFENCED;
+use super::{Applier, Reasons, Tips};
+use crate::applier::{OperationFacts, RecordedState, SnapshotBase};
+use crate::observation::{ApplierState, Attempt, Observation, Reading};
+use crate::state::{BranchState, Targets};
+
+/// How many closed windows of one applier are kept for late events.
+const MAX_WINDOWS: usize = 8;
+
+/// The appliers of one target, and the objects and fields that are not written because of them.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Observed {
+    /// The last request, and the last one that was answered.
+    request: u64,
+    pub(super) answered: u64,
+    /// What is to be read, each with the number of its last request.
+    wanted_appliers: BTreeMap<Option<ApplierOwner>, u64>,
+    wanted_namespaces: BTreeMap<Namespace, u64>,
+    appliers: BTreeMap<ApplierOwner, Seen>,
+    /// Collections whose snapshots were planned without an answer, and so removed nothing.
+    pub(super) overdue: BTreeSet<Collection>,
+    /// What an earlier process last saw applied.
+    recorded: Option<CommitId>,
+    pub(super) refused_fields: BTreeSet<Leftover>,
+    pub(super) left_out: BTreeMap<ResourceId, ApplierOwner>,
+    /// Objects that an applier has created, until the Git job has looked for their documents.
+    pub(super) unchecked: BTreeMap<ResourceId, ApplierOwner>,
+}
+
+/// What is known about one applier.
+#[derive(Debug, Clone, Default)]
+struct Seen {
+    reading: Reading,
+    /// The last commit that it applied as a whole.
+    applied: Option<CommitId>,
+    /// Whether that commit was applied after the recorded one. A forced push can make an old one the tip again.
+    has_moved: bool,
+    /// Commits that it has attempted since.
+    attempted: Vec<CommitId>,
+    /// Its last attempt that has ended.
+    ended: Attempt,
+    /// What it was seen to attempt after that.
+    running: OperationFacts,
+    windows: VecDeque<Window>,
+}
+
+#[derive(Debug, Clone)]
+struct Window {
+    since: Vec<CommitId>,
+    facts: OperationFacts,
+    fences: Arc<BTreeMap<Collection, u128>>,
+    closed_at: Millis,
+}
+
+/// What the readings after a removal say about it.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Evidence {
+    /// Whether its appliers have been read at rest, so that the rest is final.
+    pub(super) is_complete: bool,
+    /// The commits that may have caused it; `None` if no apply can have.
+    pub(super) facts: Option<OperationFacts>,
+    pub(super) since: Vec<CommitId>,
+    /// Why it is not written even if no commit explains it.
+    pub(super) objection: Option<String>,
+}
+
+impl Observed {
+    pub(super) fn new(recorded: &RecordedState) -> Self {
+        Self {
+            recorded: recorded.observed.clone(),
+            refused_fields: recorded.refused_fields.iter().cloned().collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Asks for a read of an object's applier, or of all appliers if it names none.
+    pub(super) fn want(
+        &mut self,
+        number: u64,
+        owner: Option<&ApplierOwner>,
+        namespace: Option<&Namespace>,
+    ) {
+        self.request = number;
+        let owner = owner.filter(|owner| owner.kind().is_some());
+        self.wanted_appliers.insert(owner.cloned(), number);
+        self.wanted_namespaces
+            .extend(namespace.map(|namespace| (namespace.clone(), number)));
+    }
+
+    pub(super) fn read_request(&self) -> ReadRequest {
+        ReadRequest {
+            number: self.request,
+            appliers: self.wanted_appliers.keys().cloned().collect(),
+            namespaces: self.wanted_namespaces.keys().cloned().collect(),
+        }
+    }
+
+    fn take(&mut self, now: Millis, observation: Observation) {
+        self.answered = self.answered.max(observation.request);
+        self.wanted_appliers
+            .retain(|_, number| *number > observation.request);
+        self.wanted_namespaces
+            .retain(|_, number| *number > observation.request);
+        let fences = observation.fences.into_iter();
+        let fences = fences.filter_map(|(collection, at)| Some((collection, at.parse().ok()?)));
+        let fences = Arc::new(fences.collect());
+        for (owner, reading) in observation.readings {
+            let seen = self.appliers.entry(owner).or_insert_with(|| Seen {
+                applied: self
+                    .recorded
+                    .clone()
+                    .or(reading.attempt.commits.first().cloned()),
+                has_moved: self.recorded.is_none(),
+                ended: Attempt {
+                    commits: Vec::from_iter(self.recorded.clone()),
+                    started_at: None,
+                },
+                ..Seen::default()
+            });
+            seen.take(now, reading, &fences);
+        }
+    }
+
+    /// Forgets what was left out or refused because its applier did not apply the folder, and now does. Returns the objects.
+    fn forget_left_out(&mut self, observation: &Observation) -> Vec<ResourceId> {
+        let readings = observation
+            .readings
+            .iter()
+            .filter(|(_, it)| it.state == ApplierState::Applying);
+        let returned: BTreeSet<_> = readings
+            .map(|(owner, _)| owner)
+            .filter(|owner| self.applying().all(|(known, _)| known != *owner))
+            .collect();
+        if returned.is_empty() {
+            return Vec::new();
+        }
+        let objects = self
+            .left_out
+            .extract_if(.., |_, owner| returned.contains(owner));
+        let objects: Vec<_> = objects.map(|(id, _)| id).collect();
+        let names: BTreeSet<_> = objects.iter().map(ToString::to_string).collect();
+        self.refused_fields
+            .retain(|field| !names.contains(&field.object));
+        objects
+    }
+
+    /// Returns the applier that an object names, or else all of them.
+    fn responsible<'a>(
+        &'a self,
+        owner: Option<&'a ApplierOwner>,
+    ) -> Vec<(&'a ApplierOwner, &'a Seen)> {
+        match owner.filter(|owner| owner.kind().is_some()) {
+            Some(owner) => Vec::from_iter(self.appliers.get_key_value(owner)),
+            None => self.appliers.iter().collect(),
+        }
+    }
+
+    fn applying(&self) -> impl Iterator<Item = (&ApplierOwner, &Seen)> {
+        let all = self.appliers.iter();
+        all.filter(|(_, seen)| seen.reading.state == ApplierState::Applying)
+    }
+
+    /// Adds the latest readings to the evidence about a removal that arrived before them.
+    pub(super) fn weigh(
+        &self,
+        delivery: &Delivery,
+        arrived: Millis,
+        terminating: &[Namespace],
+        evidence: &mut Evidence,
+    ) {
+        let appliers = self.responsible(delivery.applier());
+        let is_deletion = matches!(delivery.change, Change::Remove { .. });
+        let namespace = delivery.object_id().namespace.as_ref();
+        if let Some(namespace) = namespace.filter(|it| is_deletion && terminating.contains(it)) {
+            evidence
+                .objection
+                .get_or_insert_with(|| format!("namespace {namespace} is being deleted"));
+        }
+        // Appliers delete only what they have applied.
+        let is_applied = !delivery.writer.is_user();
+        let is_running = is_applied && appliers.iter().any(|(_, seen)| seen.reading.is_running);
+        let objections: Option<Vec<String>> = (appliers.iter())
+            .map(|(owner, seen)| seen.objection(owner, delivery, is_running))
+            .collect();
+        let objection = match objections {
+            Some(none) if none.is_empty() && is_applied => unreadable("its applier", delivery),
+            objections => objections.and_then(|all| all.into_iter().next()),
+        };
+        if delivery.writer != Writer::UnknownMigration {
+            evidence.objection = evidence.objection.take().or(objection);
+        }
+        evidence.is_complete = !is_running;
+        if !evidence.is_complete || !is_applied {
+            return;
+        }
+        for (_, seen) in appliers {
+            let window = seen.window_of(
+                &delivery.collection,
+                delivery.change.resource_version(),
+                arrived,
+            );
+            let current = OperationFacts {
+                attempted: seen.ended.commits.clone(),
+                force: seen.reading.force,
+            };
+            // Correcting drift repeats the last attempt, and a reading of Flux does not show when.
+            let may_be_correction = match delivery.writer {
+                Writer::Unknown if is_deletion => {
+                    seen.reading.force || seen.reading.inventory.is_none()
+                }
+                Writer::UnknownMigration => false,
+                _ => true,
+            };
+            let Some(facts) = window
+                .map(|window| window.facts.clone())
+                .or(may_be_correction.then_some(current))
+            else {
+                continue;
+            };
+            evidence.facts.get_or_insert_default().add(facts);
+            evidence
+                .since
+                .extend(window.into_iter().flat_map(|window| window.since.clone()));
+        }
+    }
+
+    /// Adds what the appliers allow a snapshot to remove from Git.
+    pub(super) fn limit(&self, snapshot: &Snapshot, is_claimed: bool, base: &mut SnapshotBase) {
+        for (owner, seen) in self.applying() {
+            if self.overdue.is_empty() && !seen.reading.is_new {
+                base.verified
+                    .extend((!seen.reading.may_drop_fields).then(|| owner.clone()));
+                base.inventories.extend(seen.reading.inventory.clone());
+            }
+            if is_claimed && seen.reading.is_stopped {
+                continue;
+            }
+            let version = snapshot.resource_version.parse::<u128>().ok();
+            let is_later = |window: &&Window| {
+                window
+                    .fences
+                    .get(&snapshot.collection)
+                    .zip(version)
+                    .is_some_and(|(fence, version)| version < *fence)
+            };
+            let later = seen
+                .windows
+                .iter()
+                .filter(is_later)
+                .flat_map(|window| &window.since);
+            base.applied.extend(seen.commits().chain(later).cloned());
+        }
+        base.refused.extend(self.refused_fields.iter().cloned());
+        base.applied.sort();
+        base.applied.dedup();
+    }
+
+    pub(super) fn applied_commits(&self) -> impl Iterator<Item = &CommitId> {
+        self.applying().flat_map(|(_, seen)| seen.commits())
+    }
+
+    pub(super) fn earlier_commits(&self) -> impl Iterator<Item = &CommitId> {
+        self.applying().flat_map(|(_, seen)| {
+            let earlier = seen.windows.iter().rev().flat_map(|window| &window.since);
+            seen.ended.commits.iter().chain(earlier)
+        })
+    }
+
+    /// Returns the oldest of the commits that the appliers have last applied. One that was never the tip counts as oldest.
+    pub(super) fn oldest_applied(&self, tips: &Tips) -> Option<&CommitId> {
+        let applied = self
+            .applying()
+            .filter_map(|(_, seen)| seen.applied.as_ref());
+        applied
+            .min_by_key(|commit| tips.position(commit))
+            .or(self.recorded.as_ref())
+    }
+}
+
+impl Seen {
+    fn take(&mut self, now: Millis, reading: Reading, fences: &Arc<BTreeMap<Collection, u128>>) {
+        let is_first = self.windows.is_empty() && self.running.attempted.is_empty();
+        let is_new = reading.attempt != self.ended;
+        if is_new || reading.is_running {
+            self.running.add(OperationFacts {
+                attempted: reading.attempt.commits.clone(),
+                force: reading.force,
+            });
+        }
+        if let Some(applied) = &reading.applied {
+            self.has_moved |= self.applied.as_ref() != Some(applied);
+            self.applied = Some(applied.clone());
+            self.attempted.clear();
+        } else if is_new && !is_first {
+            self.attempted
+                .retain(|commit| !reading.attempt.commits.contains(commit));
+            self.attempted
+                .extend(reading.attempt.commits.iter().cloned());
+        }
+        if !reading.is_running && !self.running.attempted.is_empty() {
+            let before = std::mem::replace(&mut self.ended, reading.attempt.clone());
+            let facts = std::mem::take(&mut self.running);
+            if is_new {
+                self.windows.push_back(Window {
+                    since: before.commits,
+                    facts,
+                    fences: Arc::clone(fences),
+                    closed_at: now,
+                });
+            }
+            if self.windows.len() > MAX_WINDOWS {
+                self.windows.pop_front();
+            }
+        }
+        self.reading = reading;
+    }
+
+    fn commits(&self) -> impl Iterator<Item = &CommitId> {
+        self.applied
+            .iter()
+            .chain(&self.attempted)
+            .chain(&self.running.attempted)
+    }
+
+    fn window_of(
+        &self,
+        collection: &Collection,
+        version: &str,
+        arrived: Millis,
+    ) -> Option<&Window> {
+        let version = version.parse::<u128>().ok();
+        self.windows
+            .iter()
+            .find(|window| match window.fences.get(collection).zip(version) {
+                Some((fence, version)) => version <= *fence,
+                None => arrived <= window.closed_at + UNFENCED,
+            })
+    }
+
+    /// Returns why the removal may be this applier's, whatever its commits contain.
+    fn objection(
+        &self,
+        owner: &ApplierOwner,
+        delivery: &Delivery,
+        is_running: bool,
+    ) -> Option<String> {
+        let is_deletion = matches!(delivery.change, Change::Remove { .. });
+        let inventory = self.reading.inventory.as_ref();
+        match self.reading.state {
+            ApplierState::Gone => Some(format!("{owner} is deleted")),
+            ApplierState::Elsewhere => Some(format!("{owner} does not apply this folder")),
+            // It does not delete what it never applied.
+            _ if delivery.writer.is_user() => None,
+            ApplierState::Unreadable => unreadable(&owner.to_string(), delivery),
+            _ if self.reading.is_new => Some(format!(
+                "{owner} was created again or has a new source, and has applied nothing yet"
+            )),
+            ApplierState::OtherSource if !is_deletion || inventory.is_none() => {
+                unreadable(&format!("the source of {owner}"), delivery)
+            }
+            // A change of its path, prefix or namespace prunes objects that the commit still has.
+            ApplierState::Applying | ApplierState::OtherSource => {
+                let is_pruned = is_deletion
+                    && !is_running
+                    && (!self.reading.is_incomplete || delivery.recovered.is_some())
+                    && matches!(
+                        delivery.writer,
+                        Writer::Unknown | Writer::UnknownReplaceable
+                    )
+                    && inventory.is_some_and(|it| {
+                        !it.contains(delivery.object_id(), &delivery.change.served().kind)
+                    });
+                is_pruned.then(|| format!("{owner} does not apply the object any more"))
+            }
+        }
+    }
+}
+
+fn unreadable(what: &str, delivery: &Delivery) -> Option<String> {
+    (!delivery.author.is_person())
+        .then(|| format!("{what} cannot be read, and no person is known to have done this"))
+}
+
+impl BranchState {
+    pub(in crate::state) fn take_observation(
+        &mut self,
+        now: Now,
+        target: &TargetKey,
+        mut observation: Observation,
+    ) {
+        let mut commits = observation
+            .readings
+            .iter()
+            .flat_map(|(_, reading)| &reading.applied);
+        let unknown = commits
+            .find(|commit| self.applies.tips.position(commit).is_none())
+            .cloned();
+        let Some(applier) = self.applies.of_target(target) else {
+            return;
+        };
+        let Some(observed) = applier.observed.get_mut(target) else {
+            return;
+        };
+        // The applier may have fetched a commit that we have not.
+        self.ls_remote_wanted |= unknown.is_some_and(|commit| {
+            observed
+                .appliers
+                .values()
+                .all(|seen| seen.applied.as_ref() != Some(&commit))
+        });
+        let terminating = std::mem::take(&mut observation.terminating);
+        let returned = observed.forget_left_out(&observation);
+        observed.take(now.monotonic, observation);
+        let collections = self
+            .targets
+            .get(target)
+            .into_iter()
+            .flat_map(|it| it.collections.keys());
+        observed.overdue.extend(
+            collections
+                .filter(|it| returned.iter().any(|id| it.holds(id)))
+                .cloned(),
+        );
+        for collection in std::mem::take(&mut observed.overdue) {
+            self.targets.note_lost(target, collection);
+        }
+        for parked in applier
+            .parked
+            .iter_mut()
+            .filter(|parked| parked.target() == target)
+        {
+            parked.weigh(observed, &terminating);
+        }
+        let has_no_base = applier.base.is_none() && (applier.is_unclaimed || applier.is_unverified);
+        if let Some(applied) = observed
+            .applying()
+            .find_map(|(_, seen)| seen.applied.clone())
+            && (std::mem::take(&mut applier.is_base_assumed) || has_no_base)
+        {
+            (applier.base, applier.is_unverified) = (Some(applied), true);
+        }
+    }
+
+    /// Follows the applies of the folders that have no claim.
+    pub(super) fn advance_unclaimed(&mut self, now: Now) {
+        let drafts = self.drafts.front().map(|draft| draft.id);
+        let unpublished = self
+            .pending
+            .front()
+            .map(|write| write.id)
+            .or(drafts)
+            .unwrap_or(self.next_id);
+        let tip = self.tip().cloned();
+        let is_idle = self.window.is_none() && self.drafts.is_empty() && self.pending.is_empty();
+        for applier in self.applies.unclaimed.values_mut() {
+            applier.forget_edits_before(unpublished);
+            // Without an applier whose commits are known, the cluster matches the tip once a snapshot has been written.
+            let mut targets = applier
+                .targets
+                .iter()
+                .filter_map(|key| self.targets.get(key));
+            if applier.base.is_none() && targets.any(|target| !target.collections.is_empty()) {
+                (applier.base, applier.is_base_assumed) = (tip.clone(), true);
+            }
+            if (is_idle && applier.parked.is_empty()) || applier.backlog_base.is_none() {
+                applier.backlog_base.clone_from(&applier.base);
+            }
+            applier.is_unverified &= tip.is_none() || applier.base != tip;
+            applier.follow_applied(now, &self.applies.tips, &self.targets);
+        }
+    }
+}
+
+impl Applier {
+    /// Makes the commit that all appliers have applied the base.
+    fn follow_applied(&mut self, now: Now, tips: &Tips, targets: &Targets) {
+        if !self.is_git_ahead() {
+            return;
+        }
+        let seen = self.observed.values().flat_map(Observed::applying);
+        let applied = seen.map(|(_, seen)| {
+            let commit = seen.applied.as_ref().filter(|_| seen.has_moved)?;
+            Some((tips.position(commit)?, commit.clone()))
+        });
+        let Some((position, commit)) = applied.min().flatten() else {
+            return;
+        };
+        let next = self.next_base.as_ref().map(|next| &next.commit);
+        let base = next
+            .or(self.base.as_ref())
+            .and_then(|base| tips.position(base));
+        if Some(position) > base {
+            self.move_base(now, &commit, targets);
+        }
+        if position >= tips.newest_foreign {
+            self.due.remove(Reasons::FOREIGN);
+            self.is_unverified = false;
+        }
+    }
+}

@@ -1,0 +1,312 @@
+//! The base commit that snapshots are compared with, leftovers, and what planned writes mean for the applier.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{Collection, CommitId, Millis, Now, Scope, Snapshot, TargetKey};
+use status_store::FollowedCommit;
+
+use super::{Applier, Control, NextBase, Observed, Reasons};
+use crate::applier::{HistoryAnswers, RangeQuery, SharedFolder, SnapshotBase};
+use crate::cycle::Verdict;
+use crate::state::{BranchState, Draft, DraftKind, Targets};
+
+/// How long the base waits for the snapshots that find leftovers.
+const LEFTOVER_WAIT: Millis = 120_000;
+
+impl BranchState {
+    /// Returns how a snapshot is compared with Git, if its folder is shared.
+    pub(in crate::state) fn snapshot_base(&mut self, snapshot: &Snapshot) -> Option<SnapshotBase> {
+        let applier = self.applies.of_target(&snapshot.target)?;
+        let key = (snapshot.target.clone(), snapshot.collection.clone());
+        let version = snapshot.resource_version.parse::<u128>().ok();
+        // A snapshot from before the end of an apply does not show what that applied.
+        let predated = applier.windows.iter().find(|window| {
+            window
+                .fences
+                .get(&key)
+                .zip(version)
+                .is_some_and(|(fence, version)| version < *fence)
+        });
+        let is_awaited = applier
+            .next_base
+            .as_ref()
+            .is_some_and(|next| next.unlisted.contains(&key));
+        let mut base = SnapshotBase {
+            commit: predated
+                .and_then(|window| window.base.clone())
+                .or_else(|| applier.base.clone()),
+            finds_leftovers: is_awaited && predated.is_none(),
+            next: applier.next_base.as_ref().map(|next| next.commit.clone()),
+            leftovers: applier.leftovers.iter().cloned().collect(),
+            ..SnapshotBase::default()
+        };
+        if let Some(observed) = applier.observed.get(&snapshot.target) {
+            observed.limit(snapshot, !applier.is_unclaimed, &mut base);
+        }
+        if predated.is_some() {
+            applier.owed.insert(key);
+        }
+        let edits = applier.edits.iter();
+        for ((_, id), edits) in
+            edits.filter(|((of, id), _)| *of == snapshot.target && snapshot.collection.holds(id))
+        {
+            for edit in edits {
+                let list = if edit.is_overwritten {
+                    &mut base.overwritten
+                } else {
+                    &mut base.edited
+                };
+                list.push((id.clone(), edit.field.clone()));
+            }
+        }
+        Some(base)
+    }
+
+    /// Returns what the edits of each shared folder are checked against, if any is to be planned.
+    pub(in crate::state) fn shared_folders(&self) -> BTreeMap<TargetKey, SharedFolder> {
+        let mut folders = BTreeMap::new();
+        let pending = self.pending.iter().map(|write| &write.target.key);
+        for key in self
+            .drafts
+            .iter()
+            .map(|draft| draft.target_key())
+            .chain(pending)
+        {
+            let Some(applier) = self.applies.get(key).filter(|_| !folders.contains_key(key)) else {
+                continue;
+            };
+            let observed = applier.observed.get(key).into_iter();
+            let windows = applier.windows.iter().rev();
+            let applied = applier
+                .base
+                .iter()
+                .chain(observed.clone().flat_map(Observed::applied_commits));
+            let earlier =
+                windows.flat_map(|window| window.facts.attempted.iter().chain(&window.base));
+            let earlier = earlier.chain(observed.clone().flat_map(Observed::earlier_commits));
+            let mut known = BTreeSet::new();
+            let folder = SharedFolder {
+                applied: applied
+                    .filter(|commit| known.insert(*commit))
+                    .cloned()
+                    .collect(),
+                earlier: earlier
+                    .filter(|commit| known.insert(*commit))
+                    .cloned()
+                    .collect(),
+                backlog_base: applier.backlog_base.clone(),
+                leftovers: applier.leftovers.iter().cloned().collect(),
+                refused_fields: observed
+                    .flat_map(|it| it.refused_fields.iter().cloned())
+                    .collect(),
+            };
+            folders.insert(key.clone(), folder);
+        }
+        folders
+    }
+
+    /// Takes what planning a draft found out. Called before its refusals are recorded.
+    pub(in crate::state) fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict) {
+        let target = draft.target_key();
+        let config = self.targets.config(target);
+        let reapplies = config.is_some_and(|config| {
+            config
+                .coordination
+                .as_ref()
+                .is_some_and(|it| it.reapply_on_refusal)
+        });
+        let Some(applier) = self.applies.of_target(target) else {
+            return;
+        };
+        let is_snapshot = matches!(draft.kind, DraftKind::Resync(_));
+        if let Some(observed) = applier.observed.get_mut(target) {
+            if let DraftKind::Resync(Snapshot { collection, .. }) = &draft.kind {
+                observed
+                    .refused_fields
+                    .retain(|it| !names_object_of(&it.object, collection));
+                observed.left_out.retain(|id, _| !collection.holds(id));
+            }
+            let findings = &verdict.findings;
+            observed
+                .refused_fields
+                .extend(findings.refused_fields.iter().cloned());
+            observed.left_out.extend(findings.left_out.iter().cloned());
+        }
+        if let DraftKind::Window { entries, .. } = &draft.kind {
+            // The applier may have reverted a refused edit before the refusal was known.
+            for entry in entries
+                .iter()
+                .filter(|it| verdict.refused.contains_key(it.object_id()))
+            {
+                let edits = applier
+                    .edits
+                    .get(&(target.clone(), entry.object_id().clone()));
+                if edits.is_some_and(|edits| edits.iter().any(|edit| edit.is_overwritten)) {
+                    self.targets.note_lost(target, entry.collection.clone());
+                }
+            }
+        }
+        let written = verdict
+            .write
+            .as_ref()
+            .map_or(&[][..], |write| &write.objects);
+        for id in verdict.refused.keys().filter(|id| !written.contains(id)) {
+            // Reverting a refused edit loses nothing that Git has.
+            if let Some(edits) = applier.edits.get_mut(&(target.clone(), id.clone())) {
+                edits.retain(|edit| is_snapshot || edit.write != draft.id);
+            }
+        }
+        for id in verdict.findings.reappliable.iter().filter(|_| reapplies) {
+            // A snapshot sees the same refused edit again.
+            if applier.reapplied.insert((target.clone(), id.clone())) || !is_snapshot {
+                applier.due.add(Reasons::REFUSAL);
+            }
+        }
+        let mut after_push = Reasons::NONE;
+        if !verdict.tally.placements.is_empty() {
+            after_push.add(Reasons::ADOPT);
+        }
+        if let DraftKind::Resync(snapshot) = &draft.kind {
+            // An apply may have reverted what the snapshot found before it was written.
+            after_push.add(Reasons::CONVERGE);
+            let collection = &snapshot.collection;
+            let key = (target.clone(), collection.clone());
+            applier.reapplied.retain(|(of, id)| {
+                of != target || !collection.holds(id) || verdict.refused.contains_key(id)
+            });
+            applier
+                .leftovers
+                .retain(|left| !names_object_of(&left.object, collection));
+            applier
+                .leftovers
+                .extend(verdict.findings.leftovers.iter().cloned());
+            if verdict.findings.was_stale && applier.is_git_ahead() {
+                applier.owed.insert(key.clone());
+            }
+            if let Some(next) = applier
+                .next_base
+                .as_mut()
+                .filter(|next| next.unlisted.contains(&key))
+            {
+                let base = draft.base.as_ref().filter(|base| base.finds_leftovers);
+                if base.is_some_and(|base| base.next.as_ref() == Some(&next.commit)) {
+                    next.unlisted.remove(&key);
+                } else {
+                    self.targets.note_lost(target, collection.clone());
+                }
+            }
+        }
+        if verdict.write.is_some() && after_push != Reasons::NONE && !applier.is_unclaimed {
+            applier.after_push.insert(draft.id, after_push);
+        }
+    }
+}
+
+impl Applier {
+    /// Moves the base on where the cluster has caught up, and asks for the snapshots that waited for that.
+    pub(super) fn advance_base(&mut self, now: Now, tip: Option<&CommitId>, targets: &mut Targets) {
+        let is_known = |next: &mut NextBase| {
+            next.unlisted
+                .retain(|(target, collection)| targets.mirrors(target, collection));
+            next.queries.is_empty()
+                && (next.unlisted.is_empty() || next.give_up_at <= now.monotonic)
+        };
+        if let Some(next) = self.next_base.take_if(is_known) {
+            self.base = Some(next.commit);
+        }
+        let is_followed = match self.control {
+            _ if self.is_unclaimed => true,
+            Control::Held { .. } => self.exposed_until <= now.monotonic,
+            Control::Unreported | Control::Lost | Control::Releasing => false,
+        };
+        if is_followed && !self.is_git_ahead() && self.next_base.is_none() && self.parked.is_empty()
+        {
+            self.base = tip.cloned();
+            for (target, collection) in std::mem::take(&mut self.owed) {
+                if targets.mirrors(&target, &collection) {
+                    targets.note_lost(&target, collection);
+                }
+            }
+        }
+    }
+
+    /// Makes an applied commit the base, after what it removed from Git has been looked for in the cluster.
+    pub(super) fn move_base(&mut self, now: Now, applied: &CommitId, targets: &Targets) {
+        let Some(from) = self.base.clone().filter(|base| base != applied) else {
+            self.base = Some(applied.clone());
+            self.next_base = None;
+            return;
+        };
+        let configs = self.targets.iter().filter_map(|key| targets.config(key));
+        let queries = configs.map(|target| RangeQuery {
+            target,
+            from: from.clone(),
+            to: applied.clone(),
+        });
+        let before = self.next_base.take();
+        self.next_base = Some(NextBase {
+            commit: applied.clone(),
+            queries: queries.collect(),
+            give_up_at: before
+                .as_ref()
+                .map_or(now.monotonic + LEFTOVER_WAIT, |before| before.give_up_at),
+            unlisted: before.map(|before| before.unlisted).unwrap_or_default(),
+        });
+    }
+
+    pub(super) fn take_answers(&mut self, answers: &HistoryAnswers, targets: &mut Targets) {
+        for parked in &mut self.parked {
+            let answer = parked
+                .accepted()
+                .and_then(|accepted| answers.removals.get(&accepted.number));
+            parked.answer = parked.answer.or(answer.copied());
+        }
+        for (target, id, has_document) in &answers.documents {
+            if let Some(observed) = self.observed.get_mut(target)
+                && let Some(owner) = observed.unchecked.remove(id)
+            {
+                match has_document {
+                    true => observed.left_out.remove(id),
+                    false => observed.left_out.insert(id.clone(), owner),
+                };
+            }
+        }
+        for (commit, is_kept) in &answers.followed {
+            if let Some(followed) = self.followed.get_mut(commit) {
+                followed.is_doubted = false;
+                if !is_kept {
+                    followed.state = FollowedCommit::Dropped;
+                }
+            }
+        }
+        let Some(next) = &mut self.next_base else {
+            return;
+        };
+        for (query, reduced) in &answers.ranges {
+            let Some(at) = next.queries.iter().position(|asked| asked == query) else {
+                continue;
+            };
+            next.queries.remove(at);
+            let key = &query.target.key;
+            let collections = targets
+                .get(key)
+                .into_iter()
+                .flat_map(|target| target.collections.keys());
+            let affected =
+                collections.filter(|collection| reduced.iter().any(|id| collection.holds(id)));
+            for collection in affected.cloned().collect::<Vec<_>>() {
+                targets.note_lost(key, collection.clone());
+                next.unlisted.insert((key.clone(), collection));
+            }
+        }
+    }
+}
+
+/// Returns whether an object in its display form is of the collection's type and scope.
+fn names_object_of(object: &str, collection: &Collection) -> bool {
+    let type_id = &collection.type_id;
+    object.starts_with(&match &collection.scope {
+        Scope::Namespace(namespace) => format!("{type_id} {namespace}/"),
+        Scope::Cluster | Scope::AllNamespaces => format!("{type_id} "),
+    })
+}

@@ -1,0 +1,117 @@
+//! The published state of each applier.
+
+use std::collections::BTreeMap;
+
+use model::{ClaimKey, TargetKey};
+use status_store::{ApplierView, ApplyPhase, ApplyReason, MAX_LEFTOVERS, ReadRequest, SharedView};
+
+use super::{Applier, Control, Phase, Reasons};
+use crate::state::BranchState;
+
+/// How many left-out objects are named.
+const NAMED_OBJECTS: usize = 20;
+
+impl BranchState {
+    pub(crate) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {
+        let applier = self.applies.get(target)?;
+        let observed = applier.observed.get(target)?;
+        let left_out = observed.left_out.iter().take(NAMED_OBJECTS);
+        Some(SharedView {
+            base_commit: applier.base.clone(),
+            applied_commit: observed.oldest_applied(&self.applies.tips).cloned(),
+            is_git_ahead: applier.is_git_ahead(),
+            leftovers: applier
+                .leftovers
+                .iter()
+                .take(MAX_LEFTOVERS)
+                .cloned()
+                .collect(),
+            refused_fields: observed
+                .refused_fields
+                .iter()
+                .take(MAX_LEFTOVERS)
+                .cloned()
+                .collect(),
+            left_out_count: observed.left_out.len(),
+            left_out: left_out
+                .map(|(id, owner)| (id.clone(), owner.clone()))
+                .collect(),
+        })
+    }
+
+    pub(crate) fn read_request(&self, target: &TargetKey) -> ReadRequest {
+        let observed = self
+            .applies
+            .get(target)
+            .and_then(|applier| applier.observed.get(target));
+        observed
+            .map(super::Observed::read_request)
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn applier_views(&self) -> BTreeMap<ClaimKey, ApplierView> {
+        let appliers = self.applies.appliers.iter();
+        appliers
+            .map(|(claim, applier)| (claim.clone(), self.applier_view(applier)))
+            .collect()
+    }
+
+    /// Counts the changes of a target that wait to be classified.
+    pub(crate) fn parked_changes(&self, target: Option<&TargetKey>) -> usize {
+        self.applies.parked_count(target)
+    }
+
+    fn applier_view(&self, applier: &Applier) -> ApplierView {
+        let unanswered = applier.unanswered();
+        let waits = matches!(applier.phase, Phase::Idle) && unanswered != Reasons::NONE;
+        let followed = applier.followed.iter();
+        ApplierView {
+            phase: phase(applier),
+            in_control: matches!(applier.control, Control::Held { .. }),
+            due: unanswered.list(),
+            due_since: applier.due_since.map(|since| since.wall),
+            held_by: waits.then(|| self.hold_of(applier)).flatten(),
+            failure: applier.retry.as_ref().map(|retry| retry.failure.clone()),
+            repair_pending: unanswered.has(Reasons::REPAIR),
+            base_commit: applier.base.clone(),
+            applied: applier
+                .applied
+                .as_ref()
+                .map(|applied| applied.commit.clone()),
+            leftovers: applier
+                .leftovers
+                .iter()
+                .take(MAX_LEFTOVERS)
+                .cloned()
+                .collect(),
+            read_request: applier.read_request,
+            followed: followed
+                .map(|(commit, it)| (commit.clone(), it.state.clone()))
+                .collect(),
+            counts: applier.counts,
+            unread_commit: self.unread_commit(applier),
+        }
+    }
+}
+
+fn phase(applier: &Applier) -> ApplyPhase {
+    match &applier.phase {
+        Phase::Idle if applier.parked.is_empty() => ApplyPhase::Idle,
+        Phase::Idle => ApplyPhase::Classifying,
+        Phase::Flushing { .. } => ApplyPhase::Flushing,
+        Phase::Preparing { attempt, .. } => ApplyPhase::Preparing {
+            attempt: attempt.number,
+            commit: attempt.commit.clone(),
+            reason: attempt
+                .reasons
+                .list()
+                .first()
+                .copied()
+                .unwrap_or(ApplyReason::CatchUp),
+        },
+        Phase::Applying { attempt, .. } => ApplyPhase::Applying {
+            attempt: attempt.as_ref().map(|attempt| attempt.number),
+        },
+        Phase::Released { tip } => ApplyPhase::Released { tip: tip.clone() },
+    }
+}

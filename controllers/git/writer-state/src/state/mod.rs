@@ -1,0 +1,524 @@
+//! The pure state machine: no clock, channel or Git access.
+//!
+//! [`BranchState::step`] takes a time and an event and returns effects. It owns all mutable state of a branch.
+//! [`window`] collects changes, [`writes`] queues them, [`targets`] tracks each folder, [`retry`] handles backoff,
+//! [`permit`] gates cycles, [`recovery`] handles a previous writer's journal, and [`shutdown`] ends the writer. This
+//! file sequences them.
+
+mod applies;
+mod eviction;
+mod gaps;
+mod outcome;
+mod owned;
+mod permit;
+mod recovery;
+mod removals;
+mod retry;
+mod saves;
+mod shutdown;
+mod targets;
+#[cfg(test)]
+mod tests;
+mod unpublished_deletions;
+mod window;
+mod writes;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use model::{
+    BranchName, Collection, CommitId, Gap, GitBranchKey, Millis, Now, RepositoryId, Signature,
+    TargetKey,
+};
+use serde::{Deserialize, Serialize};
+use status_store::{BranchView, IntakeState, ProvedBy, PushView};
+
+use crate::cycle::{CycleRequest, Unanswered};
+use crate::effect::{DropReason, Dropped, Effect};
+use crate::journal::Settled;
+use crate::message::{BranchMessage, Event};
+use permit::CycleState;
+use recovery::Recovery;
+use removals::Removals;
+pub use retry::RetryClock;
+pub use shutdown::FINAL_PUSH_TIMEOUT;
+use shutdown::{Drain, Stopping};
+pub use targets::{TargetState, Targets};
+pub use window::OpenWindow;
+pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
+
+/// The branch that a writer serves. Fixed for the writer's lifetime.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BranchIdentity {
+    pub key: GitBranchKey,
+    pub repository: RepositoryId,
+    /// The branch that it writes.
+    pub branch: BranchName,
+    /// The branch that a missing branch is created from; `None` is the remote's default branch.
+    pub parent: Option<BranchName>,
+}
+
+/// State machine settings. Times are in milliseconds, sizes in bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// How much may be accepted and not yet published before a window closes and intake pauses.
+    pub buffer_limit: usize,
+    /// Overhead charged for each buffered item, in addition to its content.
+    pub item_charge: usize,
+    /// The least time between two pushes.
+    pub push_cooldown: Millis,
+    /// The first wait after a failure.
+    pub retry_first: Millis,
+    /// The longest wait after failures.
+    pub retry_longest: Millis,
+    /// Poll interval of an idle branch; `None` disables polling.
+    pub refresh_interval: Option<Millis>,
+    /// Time after which a cycle stops retrying, and for which a retiring branch keeps trying to publish.
+    pub cycle_budget: Millis,
+    /// Seed for backoff jitter, so that branches do not retry against a server simultaneously.
+    pub jitter_seed: u64,
+}
+
+/// The branch's last confirmed position on the remote.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Base {
+    /// The tip, or `None` while the branch is not on the remote.
+    pub commit: Option<CommitId>,
+    /// When the position was confirmed.
+    pub proved_at: Now,
+    /// How the position was confirmed.
+    pub proved_by: ProvedBy,
+    /// The parent branch, while the branch does not exist on the remote.
+    pub parent: Option<status_store::ParentView>,
+}
+
+/// The state machine of one branch writer.
+#[derive(Debug, Clone)]
+pub struct BranchState {
+    identity: BranchIdentity,
+    settings: Settings,
+    committer: Signature,
+    targets: Targets,
+    window: Option<OpenWindow>,
+    /// Closed windows and snapshots that no cycle has decided yet, oldest first.
+    drafts: VecDeque<Arc<Draft>>,
+    /// Decided writes that are not on the remote yet, oldest first.
+    pending: VecDeque<Arc<PendingWrite>>,
+    next_id: WriteId,
+    base: Option<Base>,
+    /// The newest external commit.
+    foreign: Option<CommitId>,
+    /// Whether the next cycle may plan on the base without asking the remote first.
+    trusted: bool,
+    /// A push that was sent and never answered: it may have landed.
+    unanswered: Vec<Unanswered>,
+    ls_remote_wanted: bool,
+    /// Targets whose settings changed while a job ran with the ones before.
+    changed_meanwhile: BTreeSet<TargetKey>,
+    cycle: CycleState,
+    retry: Option<RetryClock>,
+    last_push: Option<(PushView, Now)>,
+    intake: IntakeState,
+    /// State recovered from a previous writer.
+    recovery: Recovery,
+    saves: saves::Saves,
+    removals: Removals,
+    evictions: eviction::Evictions,
+    unpublished_deletions: unpublished_deletions::UnpublishedDeletions,
+    gaps: gaps::Gaps,
+    applies: applies::Applies,
+    /// Writes settled in this step.
+    settled: Vec<Settled>,
+    /// Accepted changes dropped in this step.
+    dropped: Vec<Dropped>,
+    drain: Option<Drain>,
+    stopping: Option<Stopping>,
+    stopped: bool,
+}
+
+/// How often the remote is read while a target has refusals. A fix in Git causes no Kubernetes event.
+const RECHECK_INTERVAL: Millis = 10_000;
+
+impl BranchState {
+    /// Creates the initial state. The first step requests a read of the remote.
+    pub fn new(identity: BranchIdentity, settings: Settings, committer: Signature) -> Self {
+        Self {
+            identity,
+            settings,
+            committer,
+            targets: Targets::default(),
+            window: None,
+            drafts: VecDeque::new(),
+            pending: VecDeque::new(),
+            next_id: WriteId::FIRST,
+            base: None,
+            foreign: None,
+            trusted: false,
+            unanswered: Vec::new(),
+            ls_remote_wanted: true,
+            changed_meanwhile: BTreeSet::new(),
+            cycle: CycleState::Rests,
+            retry: None,
+            last_push: None,
+            intake: IntakeState::Open,
+            recovery: Recovery::default(),
+            saves: saves::Saves::default(),
+            removals: Removals::default(),
+            evictions: eviction::Evictions::default(),
+            unpublished_deletions: unpublished_deletions::UnpublishedDeletions::default(),
+            gaps: gaps::Gaps::default(),
+            applies: applies::Applies::default(),
+            settled: Vec::new(),
+            dropped: Vec::new(),
+            drain: None,
+            stopping: None,
+            stopped: false,
+        }
+    }
+
+    /// Handles one event at the given time and returns the effects to run.
+    pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        self.applies.now = now;
+        self.unpublished_deletions.note(&event);
+        self.gaps.note(&event);
+        match event {
+            Event::Recovered {
+                deliveries,
+                sent,
+                saves,
+            } => {
+                self.recovery.begin(now, deliveries, sent);
+                self.saves.recover(now, saves);
+            }
+            Event::Received { arrived, message } => {
+                self.close_window_if_due(arrived);
+                if let Some(message) = self.recovery.hold_back(arrived, message) {
+                    self.receive(now, message);
+                }
+            }
+            Event::Deadline => {}
+            Event::PermitGranted => self.start_cycle(now, &mut effects),
+            Event::CycleDone(outcome) => self.take_outcome(now, *outcome, &mut effects),
+            Event::CycleLost => self.take_loss(now),
+            Event::ShutDown => self.shut_down(now),
+        }
+        self.resume_removals(now);
+        self.close_window_if_due(now);
+        self.close_window_if_full(now);
+        self.stop_waiting_if_due(now);
+        self.tidy_saves(now);
+        self.advance_applies(now);
+        effects.extend(
+            self.applies
+                .take_occurrences()
+                .map(|it| Effect::Announce(Box::new(it))),
+        );
+        self.settle_intake();
+        if !self.settled.is_empty() {
+            effects.push(Effect::Settle(std::mem::take(&mut self.settled)));
+        }
+        self.report_dropped(&mut effects);
+        self.request_permit_if_due(now, &mut effects);
+        self.cycle.pass(now);
+        self.end_if_done(now, &mut effects);
+        effects
+    }
+
+    /// Returns the monotonic moment at which [`Event::Deadline`] has to be sent.
+    pub fn next_deadline(&self) -> Option<Millis> {
+        if self.stopped {
+            return None;
+        }
+        let window = self
+            .window
+            .as_ref()
+            .map(|window| self.window_closes_at(window));
+        let cycle = match self.cycle {
+            CycleState::Rests => self.next_cycle_at(),
+            CycleState::Waits { .. } | CycleState::Runs => self.cycle.report_at(),
+        };
+        let waiting = self.recovery.waits_until();
+        [
+            window,
+            cycle,
+            self.give_up_at(),
+            waiting,
+            self.applies_resume_at(),
+            self.saves.next_deadline(),
+            self.applies.next_deadline(),
+            self.flush_deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    /// Returns the state to publish on the status store.
+    pub fn view(&self) -> BranchView {
+        crate::report::view(self)
+    }
+
+    /// Returns the folder of a target that is configured, or will be once earlier pushes are resolved.
+    pub fn folder_of(&self, target: &TargetKey) -> Option<model::FolderPath> {
+        if let Some(held) = self.recovery.held_config(target) {
+            return Some(held.folder.clone());
+        }
+        Some(self.targets.config(target)?.folder.clone())
+    }
+
+    /// Returns whether changes are taken in.
+    pub fn intake(&self) -> IntakeState {
+        self.intake
+    }
+
+    /// Returns whether the state machine is draining and will stop afterwards.
+    pub fn is_stopping(&self) -> bool {
+        self.stopping.is_some()
+    }
+
+    fn receive(&mut self, now: Now, message: BranchMessage) {
+        match message {
+            BranchMessage::Deliver(accepted) => self.take_delivery(now, *accepted),
+            BranchMessage::Snapshot(snapshot) => self.take_snapshot(now, *snapshot),
+            BranchMessage::ConfigureTarget(config) => {
+                let before = self.targets.config(&config.key);
+                // A window keeps the settings that it was opened with, and they apply if its target leaves.
+                let prunes_otherwise = before.as_ref().is_some_and(|it| it.prune != config.prune);
+                let window = self.window.as_ref();
+                if prunes_otherwise && window.is_some_and(|window| window.is_for(&config.key)) {
+                    self.close_window(now);
+                }
+                if self.cycle == CycleState::Runs && before.is_some_and(|before| *before != *config)
+                {
+                    self.changed_meanwhile.insert(config.key.clone());
+                }
+                let key = config.key.clone();
+                self.coordinate(now, &config);
+                if self.targets.configure(*config) {
+                    self.ls_remote_wanted = true;
+                }
+                self.take_recovered(now, &key);
+            }
+            BranchMessage::WithdrawTarget(key) => {
+                self.end_coordination(now, &key);
+                if self
+                    .window
+                    .as_ref()
+                    .is_some_and(|window| window.is_for(&key))
+                {
+                    self.close_window(now);
+                }
+                self.targets.withdraw(&key);
+                self.drop_removals(&key);
+                self.gaps.forget_target(&key);
+            }
+            BranchMessage::EvictTarget(key) => self.evict(now, &key),
+            BranchMessage::EvictRecovered { except } => {
+                self.drop_recovered(&except, DropReason::PushRefused);
+            }
+            BranchMessage::ForgetCollection { target, collection } => {
+                self.targets.forget_collection(&target, &collection);
+                self.gaps.forget(&target, &collection);
+            }
+            BranchMessage::Adoption {
+                target,
+                collection,
+                adoption,
+            } => self.take_adoption(&target, &collection, adoption),
+            BranchMessage::AcknowledgeGaps(target) => self.gaps.acknowledge(&target),
+            BranchMessage::UseCommitter(committer) => self.committer = committer,
+            BranchMessage::CredentialChanged => self.try_at_once(now),
+            BranchMessage::Save(accepted) => self.take_save(now, accepted),
+            BranchMessage::ForgetSave(uid) => self.forget_save(&uid),
+            BranchMessage::Applier(claim, report) => self.take_report(now, &claim, report),
+            BranchMessage::Observed(target, observation) => {
+                self.take_observation(now, &target, *observation);
+            }
+            BranchMessage::PushNotice => {
+                if !self.saves.holds_window() {
+                    self.close_window(now);
+                }
+                self.ls_remote_wanted = true;
+            }
+            BranchMessage::Refresh => self.ls_remote_wanted = true,
+            BranchMessage::Drain => self.begin_drain(now),
+            BranchMessage::Retire => self.retire(now),
+        }
+    }
+
+    /// Cancels the backoff delay but keeps the failure.
+    fn try_at_once(&mut self, now: Now) {
+        if let Some(retry) = &mut self.retry {
+            retry.retry_at = now;
+        }
+        self.trusted = false;
+    }
+
+    /// Returns when the next cycle has to run, or `None` when nothing asks for one.
+    fn next_cycle_at(&self) -> Option<Millis> {
+        let recheck = self.targets.has_refusals().then_some(RECHECK_INTERVAL);
+        let interval = recheck
+            .into_iter()
+            .chain(self.settings.refresh_interval)
+            .min();
+        let refresh = match (&self.base, interval) {
+            (Some(base), Some(interval)) => Some(base.proved_at.monotonic.saturating_add(interval)),
+            _ => None,
+        };
+        let publish = (!self.pending.is_empty()).then(|| self.publish_at());
+        let at_once = (!self.drafts.is_empty()
+            || self.ls_remote_wanted
+            || self.applies.has_queries()
+            || !self.unanswered.is_empty()
+            || self.recovery.is_unresolved())
+        .then_some(0);
+        let wanted = [refresh, publish, at_once].into_iter().flatten().min()?;
+        let not_before = self
+            .retry
+            .as_ref()
+            .map_or(0, |retry| retry.retry_at.monotonic);
+        Some(wanted.max(not_before))
+    }
+
+    /// Returns when the push cooldown allows a push. A first snapshot is exempt, because its target is not Ready
+    /// before it is pushed.
+    fn publish_at(&self) -> Millis {
+        let is_snapshot = |write: &Arc<PendingWrite>| write.source == WriteSource::Resync;
+        let is_first =
+            self.pending.iter().any(is_snapshot) && self.targets.awaits_first_snapshot_push();
+        if is_first || self.applies.is_flushing() || self.has_writes_to_drain() {
+            return 0;
+        }
+        match (&self.last_push, self.stopping) {
+            (_, Some(_)) | (None, _) => 0,
+            (Some((_, at)), None) => at.monotonic.saturating_add(self.settings.push_cooldown),
+        }
+    }
+
+    fn request_permit_if_due(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        let due = self.next_cycle_at().is_some_and(|at| at <= now.monotonic);
+        if self.cycle == CycleState::Rests && !self.stopped && due {
+            self.cycle = CycleState::waits(now);
+            effects.push(Effect::RequestPermit);
+        }
+    }
+
+    /// Requests a cycle with the current state, however long the wait for the permit was.
+    fn start_cycle(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        if self.stopped || !matches!(self.cycle, CycleState::Waits { .. }) {
+            return;
+        }
+        let request = CycleRequest {
+            evicted: self.evicted_writes(),
+            trusted: self.trusted && self.unanswered.is_empty(),
+            known_tip: self.base.as_ref().and_then(|base| base.commit.clone()),
+            unanswered: self.unanswered.clone(),
+            doubtful: self.recovery.doubtful().to_vec(),
+            budget: self.settings.cycle_budget,
+            publish: self.publish_at() <= now.monotonic,
+            ls_remote: self.ls_remote_wanted || (self.drafts.is_empty() && self.pending.is_empty()),
+            committer: self.committer.clone(),
+            targets: self.targets.configs(),
+            pending: self.pending.iter().cloned().collect(),
+            drafts: self.drafts.iter().cloned().collect(),
+            saves: self.saves.writes(),
+            history: self.history_queries(),
+            shared: self.shared_folders(),
+            unobserved: self.document_queries(),
+        };
+        self.ls_remote_wanted = false;
+        self.cycle = CycleState::Runs;
+        effects.push(Effect::RunCycle(Box::new(request)));
+    }
+
+    /// Pauses intake while the buffer is full. During an outage it stays paused until a push lands, even if room is
+    /// freed otherwise, because new changes could not be published.
+    fn settle_intake(&mut self) {
+        let full = self.buffered_bytes() >= self.settings.buffer_limit;
+        let latched = self.intake == IntakeState::Paused && self.retry.is_some();
+        let paused = full || latched || self.stopping.is_some();
+        self.intake = if paused {
+            IntakeState::Paused
+        } else {
+            IntakeState::Open
+        };
+    }
+
+    /// Returns what counts against the buffer: everything accepted and not yet published.
+    fn buffered_bytes(&self) -> usize {
+        let window = self
+            .window
+            .as_ref()
+            .map_or(0, |window| window.bytes(self.settings.item_charge));
+        let drafts: usize = self.drafts.iter().map(|draft| draft.bytes).sum();
+        let pending: usize = self.pending.iter().map(|write| write.bytes).sum();
+        let parked = self.applies.parked_bytes(self.settings.item_charge);
+        window + drafts + pending + parked + self.recovery.held_bytes(self.settings.item_charge)
+    }
+}
+
+/// Read-only accessors for [`report`](crate::report).
+impl BranchState {
+    pub fn identity(&self) -> &BranchIdentity {
+        &self.identity
+    }
+
+    pub(crate) fn base(&self) -> Option<&Base> {
+        self.base.as_ref()
+    }
+
+    pub(crate) fn foreign(&self) -> Option<&CommitId> {
+        self.foreign.as_ref()
+    }
+
+    pub(crate) fn open_window(&self) -> Option<&OpenWindow> {
+        self.window.as_ref()
+    }
+
+    pub(crate) fn pending(&self) -> &VecDeque<Arc<PendingWrite>> {
+        &self.pending
+    }
+
+    pub(crate) fn drafts(&self) -> &VecDeque<Arc<Draft>> {
+        &self.drafts
+    }
+
+    pub(crate) fn targets(&self) -> &Targets {
+        &self.targets
+    }
+
+    pub fn retry_clock(&self) -> Option<&RetryClock> {
+        self.retry.as_ref()
+    }
+
+    /// Returns the start of the wait for a host permit, once it is long enough to report.
+    pub(crate) fn waits_since(&self) -> Option<Now> {
+        self.cycle.reported_since()
+    }
+
+    pub(crate) fn last_push(&self) -> Option<&PushView> {
+        self.last_push.as_ref().map(|(view, _)| view)
+    }
+
+    /// Returns the recovered writes and the messages that are held behind them.
+    pub(crate) fn recovered(&self) -> impl Iterator<Item = status_store::PendingView> + '_ {
+        self.recovery.pending()
+    }
+
+    pub(crate) fn unpublished_deletions(&self, target: &TargetKey) -> BTreeMap<Collection, u64> {
+        self.unpublished_deletions.oldest(target)
+    }
+
+    pub(crate) fn open_gaps(&self, target: &TargetKey) -> BTreeMap<Collection, Gap> {
+        self.gaps.open(target)
+    }
+
+    pub(crate) fn unobserved(&self, target: &TargetKey) -> Option<status_store::Unobserved> {
+        self.gaps.report(target)
+    }
+
+    pub(crate) fn buffered(&self) -> usize {
+        self.buffered_bytes()
+    }
+}

@@ -1,0 +1,385 @@
+//! Per-target state of a branch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::{
+    Collection, CommitId, FolderPath, Layout, Millis, Now, Refusal, ResourceId, TargetKey,
+};
+use status_store::{CollectionProgress, FolderState, LayoutView, Retention};
+
+use crate::cycle::FolderScan;
+use crate::message::TargetConfig;
+
+/// State of one target.
+#[derive(Debug, Clone)]
+pub struct TargetState {
+    pub config: Arc<TargetConfig>,
+    /// Whether its folder can be written.
+    pub folder: FolderState,
+    /// The kustomization that governs its folder; `None` before the first scan.
+    pub layout: Option<LayoutView>,
+    /// Its encrypted files with outdated recipients, as of the last scan.
+    pub stale_recipients: Option<status_store::StaleRecipients>,
+    /// Current refusals of individual objects.
+    pub refused: BTreeMap<ResourceId, (Refusal, Option<Collection>)>,
+    /// Progress of each collection's first snapshot. Shared with the view, which is rebuilt after every event.
+    pub collections: Arc<BTreeMap<Collection, CollectionProgress>>,
+    /// Objects that are gone and whose documents the prune mode kept, by collection.
+    pub retained: BTreeMap<Collection, BTreeSet<ResourceId>>,
+    /// When the count of kept documents last changed.
+    pub retention_changed_at: Millis,
+    /// The last published commit that changed the folder.
+    pub last_commit: Option<CommitId>,
+    /// Collections of which a change was dropped, so that only a fresh snapshot brings it back.
+    pub lost: BTreeSet<Collection>,
+    /// The objects that a controller owns.
+    pub(crate) owned: super::owned::OwnedObjects,
+    /// The commit at which the folder was last scanned.
+    scanned_at: Option<CommitId>,
+    /// Whether a write was refused although the scan before it accepted the folder.
+    pub(super) refused_by_write: bool,
+}
+
+/// The targets on the branch.
+#[derive(Debug, Clone, Default)]
+pub struct Targets {
+    states: BTreeMap<TargetKey, TargetState>,
+}
+
+impl Targets {
+    /// Stores a target's settings and returns whether its folder must be scanned.
+    pub(super) fn configure(&mut self, config: TargetConfig) -> bool {
+        let key = config.key.clone();
+        let config = Arc::new(config);
+        match self.states.get_mut(&key) {
+            Some(state) => {
+                let same_folder = state.config.folder == config.folder;
+                if !same_folder {
+                    state.layout = None;
+                }
+                let is_changed = *state.config != *config;
+                if is_changed {
+                    state.reconsider_refusals();
+                    state.refused_by_write = false;
+                }
+                let same_keys = state.config.encryption == config.encryption;
+                state.config = config;
+                !same_folder
+                    || !same_keys
+                    || (is_changed && matches!(state.folder, FolderState::Refused(_)))
+            }
+            None => {
+                self.states.insert(key, TargetState::new(config));
+                true
+            }
+        }
+    }
+
+    pub(super) fn withdraw(&mut self, key: &TargetKey) {
+        self.states.remove(key);
+    }
+
+    pub(super) fn config(&self, key: &TargetKey) -> Option<Arc<TargetConfig>> {
+        self.states.get(key).map(|state| Arc::clone(&state.config))
+    }
+
+    pub(super) fn configs(&self) -> Vec<Arc<TargetConfig>> {
+        self.states
+            .values()
+            .map(|state| Arc::clone(&state.config))
+            .collect()
+    }
+
+    /// Returns every target in the order of its key.
+    pub fn all(&self) -> impl Iterator<Item = (&TargetKey, &TargetState)> {
+        self.states.iter()
+    }
+
+    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = (&TargetKey, &mut TargetState)> {
+        self.states.iter_mut()
+    }
+
+    pub(super) fn get(&self, key: &TargetKey) -> Option<&TargetState> {
+        self.states.get(key)
+    }
+
+    /// Returns whether a target that is not suspended has a refused folder or refused objects.
+    pub(super) fn has_refusals(&self) -> bool {
+        self.states.values().any(|state| {
+            let is_refused = matches!(state.folder, FolderState::Refused(_));
+            !state.config.suspended && (is_refused || !state.refused.is_empty())
+        })
+    }
+
+    /// Lets the next scan of each folder count again.
+    pub(super) fn forget_write_refusals(&mut self) {
+        for state in self.states.values_mut() {
+            state.refused_by_write = false;
+        }
+    }
+
+    /// Returns whether the first snapshot of a collection is committed and not pushed yet.
+    pub(super) fn awaits_first_snapshot_push(&self) -> bool {
+        let mut all = self
+            .states
+            .values()
+            .flat_map(|state| state.collections.values());
+        all.any(|progress| *progress == CollectionProgress::Decided)
+    }
+
+    /// Returns whether the target is written from this collection.
+    pub(super) fn mirrors(&self, key: &TargetKey, collection: &Collection) -> bool {
+        let state = self.states.get(key);
+        state.is_some_and(|state| {
+            !state.config.suspended && state.collections.contains_key(collection)
+        })
+    }
+
+    /// Asks for a snapshot that shows whether a refused object is still refused.
+    pub(super) fn recheck_refusal(&mut self, key: &TargetKey, id: &ResourceId) {
+        if let Some(state) = self.states.get_mut(key)
+            && let Some((_, Some(collection))) = state.refused.get(id)
+        {
+            state.lost.insert(collection.clone());
+        }
+    }
+
+    pub(super) fn get_mut(&mut self, key: &TargetKey) -> Option<&mut TargetState> {
+        self.states.get_mut(key)
+    }
+
+    /// Discards the state of a collection that no longer feeds the target. Refusals of unwatched objects would never
+    /// clear, and a collection that returns starts with a snapshot.
+    pub(super) fn forget_collection(&mut self, key: &TargetKey, collection: &Collection) {
+        let Some(state) = self.states.get_mut(key) else {
+            return;
+        };
+        Arc::make_mut(&mut state.collections).remove(collection);
+        state.retained.remove(collection);
+        state.lost.remove(collection);
+        state.owned.retain(|id| !collection.holds(id));
+        state.refused.retain(|id, _| !collection.holds(id));
+    }
+
+    /// Records a new snapshot of the collection, which restores its dropped changes.
+    pub(super) fn note_queued(&mut self, key: &TargetKey, collection: &Collection) {
+        if let Some(state) = self.states.get_mut(key) {
+            state.lost.remove(collection);
+            Arc::make_mut(&mut state.collections)
+                .entry(collection.clone())
+                .or_insert(CollectionProgress::Queued);
+        }
+    }
+
+    /// A change of the collection was dropped.
+    pub(super) fn note_lost(&mut self, key: &TargetKey, collection: Collection) {
+        if let Some(state) = self.states.get_mut(key) {
+            state.lost.insert(collection);
+        }
+    }
+
+    /// Asks for snapshots of the targets that write in a folder, because a commit that they planned on is dropped.
+    pub(super) fn resync_overlapping(&mut self, folder: &FolderPath) {
+        for state in self.states.values_mut() {
+            if state.config.folder.overlaps(folder) {
+                state.lost.extend(state.collections.keys().cloned());
+            }
+        }
+    }
+
+    /// A job refused objects of the target under settings that it no longer has.
+    pub(super) fn reconsider_refusals_of(&mut self, key: &TargetKey) {
+        if let Some(state) = self.states.get_mut(key) {
+            state.reconsider_refusals();
+        }
+    }
+
+    /// After an external change to the branch, refused objects may be writable.
+    pub(super) fn reconsider_refusals(&mut self) {
+        self.states
+            .values_mut()
+            .for_each(TargetState::reconsider_refusals);
+    }
+}
+
+impl TargetState {
+    fn new(config: Arc<TargetConfig>) -> Self {
+        Self {
+            config,
+            folder: FolderState::NotChecked,
+            layout: None,
+            stale_recipients: None,
+            refused: BTreeMap::new(),
+            collections: Arc::default(),
+            retained: BTreeMap::new(),
+            retention_changed_at: 0,
+            last_commit: None,
+            lost: BTreeSet::new(),
+            owned: super::owned::OwnedObjects::default(),
+            scanned_at: None,
+            refused_by_write: false,
+        }
+    }
+
+    /// What was refused may be writable now, so a fresh snapshot of its collections is asked for.
+    fn reconsider_refusals(&mut self) {
+        let reconsidered = self
+            .refused
+            .values()
+            .filter_map(|(_, collection)| collection.clone());
+        self.lost.extend(reconsidered);
+    }
+
+    /// Records a scan and returns whether its result applies. A scan cannot detect refusals that only a write triggers,
+    /// so it does not clear those until the branch has moved.
+    pub(super) fn note_scan(&mut self, scan: &FolderScan) -> bool {
+        if self.scanned_at != scan.commit || scan.state != FolderState::Accepted {
+            self.refused_by_write = false;
+        }
+        self.scanned_at.clone_from(&scan.commit);
+        !self.refused_by_write
+    }
+
+    /// Records the layout that a scan found. The commit and time are those of the last change, not of the last scan.
+    pub(super) fn note_layout(
+        &mut self,
+        now: Now,
+        layout: Option<Layout>,
+        commit: Option<CommitId>,
+    ) {
+        let Some(layout) = layout else {
+            self.layout = None;
+            return;
+        };
+        match &mut self.layout {
+            Some(known) if known.layout == layout => known.commit = known.commit.take().or(commit),
+            known => {
+                *known = Some(LayoutView {
+                    layout,
+                    commit,
+                    changed_at: known.is_some().then_some(now.wall),
+                });
+            }
+        }
+    }
+
+    /// Stops counting retained documents that somebody removed from the folder, or whose objects an applier created.
+    pub(super) fn forget_retained(&mut self, now: Now, removed: &[ResourceId]) {
+        for id in removed {
+            for retained in self.retained.values_mut() {
+                if retained.remove(id) {
+                    self.retention_changed_at = now.wall;
+                }
+            }
+        }
+    }
+
+    /// Advances a collection's progress. A later snapshot never resets a published first snapshot.
+    pub(super) fn advance(&mut self, collection: &Collection, to: CollectionProgress) {
+        let progress = Arc::make_mut(&mut self.collections)
+            .entry(collection.clone())
+            .or_insert(CollectionProgress::Queued);
+        if *progress != CollectionProgress::Published {
+            *progress = to;
+        }
+    }
+
+    /// Returns the collections that need a fresh snapshot and could use one.
+    pub fn resync_needed(&self) -> Vec<Collection> {
+        let usable = !self.config.suspended && !matches!(self.folder, FolderState::Refused(_));
+        if usable {
+            self.lost.iter().cloned().collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Returns the documents retained by the prune mode, once a snapshot was planned. A suspended target counts none.
+    pub fn retention(&self) -> Option<Retention> {
+        if self.retained.is_empty() || self.config.suspended {
+            return None;
+        }
+        let mut by_type = BTreeMap::new();
+        for id in self.retained.values().flatten() {
+            *by_type.entry(Retention::type_key(&id.type_id)).or_default() += 1;
+        }
+        let mode = self.config.prune.as_str().to_owned();
+        Some(Retention {
+            mode,
+            by_type,
+            changed_at: self.retention_changed_at,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{
+        Actor, FolderPath, Namespace, ObjectName, RefusalCode, RefusalScope, Scope, Selector,
+        TypeId,
+    };
+
+    use super::*;
+    use crate::message::CommitWindow;
+
+    fn config(encryption: Option<&str>) -> TargetConfig {
+        TargetConfig {
+            coordination: None,
+            key: TargetKey::new(
+                Namespace::new("team-a").unwrap(),
+                ObjectName::new("apps").unwrap(),
+            ),
+            folder: FolderPath::root(),
+            window: CommitWindow {
+                idle: 1,
+                longest: 1,
+            },
+            prune: manifests::PruneMode::OnEvent,
+            serialize_namespace: None,
+            source_namespaces: BTreeSet::new(),
+            placement: manifests::Placement::default(),
+            kustomize: manifests::kustomize::WriteOptions::default(),
+            wording: crate::commit_message::MessageTemplates::default(),
+            encryption: encryption.map(str::to_owned),
+            suspended: false,
+        }
+    }
+
+    #[test]
+    fn other_settings_ask_again_for_what_was_refused() {
+        let mut targets = Targets::default();
+        targets.configure(config(None));
+        let key = config(None).key;
+        let namespace = Namespace::new("team-a").unwrap();
+        let collection = Collection {
+            type_id: TypeId::new("", "secrets"),
+            scope: Scope::Namespace(namespace.clone()),
+            selector: Selector::everything(),
+        };
+        let id = ResourceId {
+            type_id: TypeId::new("", "secrets"),
+            namespace: Some(namespace),
+            name: ObjectName::new("db").unwrap(),
+        };
+        let refusal = Refusal {
+            code: RefusalCode::EncryptionNotConfigured,
+            scope: RefusalScope::Object,
+            issue: None,
+            object: Some(id.clone()),
+            at: None,
+            actor: Actor::Platform,
+            message: "a sensitive object needs encryption".to_owned(),
+            remedy: "set spec.encryption".to_owned(),
+        };
+        let state = targets.get_mut(&key).unwrap();
+        state
+            .refused
+            .insert(id, (refusal, Some(collection.clone())));
+        targets.configure(config(None));
+        let needed = |targets: &mut Targets| targets.get_mut(&key).unwrap().resync_needed();
+        assert_eq!(needed(&mut targets), [], "nothing is different");
+        targets.configure(config(Some("for a")));
+        assert_eq!(needed(&mut targets), [collection]);
+    }
+}

@@ -1,0 +1,367 @@
+//! Planning of drafts into commits or refusals.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use manifests::object_diff::DiffBase;
+use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome};
+use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
+use repository::{StoreError, TreeEdit};
+use status_store::FolderState;
+use writer_state::applier::Findings;
+
+use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
+use super::git_context::GitContext;
+use super::keep::Planned;
+use super::order::Cycle;
+use super::projection::CommitError;
+use super::tally::tally;
+use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
+use crate::commit_message::{LiveCommit, Message, ReconcileCommit};
+use crate::message::TargetConfig;
+use crate::state::{Draft, DraftKind, OverwrittenCommit, PendingWrite};
+
+impl Cycle<'_> {
+    /// Plans all undecided drafts in order, each on top of the previous one.
+    pub(super) fn decide(&mut self) -> Result<(), CycleError> {
+        for draft in self.request.drafts.clone() {
+            if self
+                .outcome
+                .drafts
+                .iter()
+                .any(|outcome| outcome.id == draft.id)
+            {
+                continue;
+            }
+            let result = self.decide_one(&draft)?;
+            self.outcome.drafts.push(DraftOutcome {
+                id: draft.id,
+                result,
+            });
+        }
+        Ok(())
+    }
+
+    fn decide_one(&mut self, draft: &Draft) -> Result<DraftResult, CycleError> {
+        let target = self.planned_for(draft);
+        if target.suspended {
+            return Ok(DraftResult::Suspended);
+        }
+        let policy = self.git.policy(&target, target.prune, &draft.types());
+        let kept = self.changed_by_others(draft, &policy)?;
+        let snapshot = match self.attempt()?.snapshot(&target.folder) {
+            Ok(snapshot) => snapshot,
+            Err(error) => return refuse_folder(&error, &target.folder),
+        };
+        let reduced = match (&draft.kind, &draft.base) {
+            (DraftKind::Resync(objects), Some(base)) => {
+                self.reduce_snapshot(objects, base, &snapshot.files, &policy)?
+            }
+            _ => None,
+        };
+        let (mut intents, mut findings) = match reduced {
+            Some((intent, findings)) => (vec![intent], findings),
+            None => (intents(draft, &kept), Findings::default()),
+        };
+        manifests::plan::accept_scaling_by(&draft.author(), &mut intents);
+        let files = &snapshot.files;
+        let outcome = match target.coordination {
+            Some(_) => self.plan_shared(draft, files, &mut intents, &policy, &mut findings)?,
+            None => self.plan(files, &intents, &policy, &target.key, draft.closed_at)?,
+        };
+        if !outcome.folder.is_accepted() {
+            return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
+        }
+        let mut retained = retained(&outcome);
+        retained.extend(kept);
+        retained.extend(findings.unswept.iter().cloned());
+        let refused = refused(&outcome);
+        if target.coordination.is_some() && !refused.is_empty() {
+            let upserts = manifests::DecidedActions::capturing(&intents).upserts;
+            let edited = upserts.iter().map(|object| object.id());
+            findings.reappliable = self.existing(
+                &target.folder,
+                edited.filter(|id| refused.contains_key(*id)),
+            );
+        }
+        let left_out = outcome
+            .decisions
+            .iter()
+            .find_map(|one| match &one.decision {
+                Decision::LeftOut { why } => Some((one.id.clone(), why.to_string())),
+                _ => None,
+            });
+        let tally = tally(&draft.kind, &outcome);
+        let planned = Planned::alone(&outcome, &policy);
+        let key = (draft.id, Arc::clone(&target));
+        let overwritten = self.find_overwritten(&target, &snapshot.files, &outcome);
+        let made = self.make_write(draft, target, outcome, overwritten);
+        if let (Ok(Some(_)), Some(planned)) = (&made, planned) {
+            self.note_kept(key.0, &key.1, &snapshot.files, planned);
+        }
+        match made {
+            Ok(write) => Ok(DraftResult::Classified(Box::new(Verdict {
+                write,
+                refused,
+                retained,
+                tally,
+                findings,
+                left_out,
+            }))),
+            Err((CommitError::Store(error), folder)) => refuse_folder(&error, &folder),
+            Err((CommitError::CycleError(cycle_error), _)) => Err(cycle_error),
+        }
+    }
+
+    /// Returns the target's current settings, unless the name now belongs to a different target: a draft must never be
+    /// written into a folder that it was not meant for.
+    fn planned_for(&self, draft: &Draft) -> Arc<TargetConfig> {
+        let same = |target: &&Arc<TargetConfig>| {
+            target.key == draft.target.key && target.folder == draft.target.folder
+        };
+        Arc::clone(
+            self.request
+                .targets
+                .iter()
+                .find(same)
+                .unwrap_or(&draft.target),
+        )
+    }
+
+    fn make_write(
+        &mut self,
+        draft: &Draft,
+        target: Arc<TargetConfig>,
+        outcome: Outcome,
+        overwritten: Vec<OverwrittenCommit>,
+    ) -> Result<Option<PendingWrite>, (CommitError, FolderPath)> {
+        let objects = changed(&outcome);
+        let save = self.save_of(draft.id).map(|save| &save.accepted.save);
+        let requested = save.and_then(|save| save.message.as_deref());
+        let message = message(draft, &target, &objects, requested);
+        let author = draft.author();
+        let commit = self.commit_plan(draft.id, &message.text, &author, draft.closed_at, &outcome);
+        let Some(commit) = commit.map_err(|error| (error, target.folder.clone()))? else {
+            return Ok(None);
+        };
+        if let Some(why) = &message.fell_back {
+            tracing::warn!(
+                target = %target.key,
+                %commit,
+                "using the default commit message because the template failed: {why}"
+            );
+        }
+        let bytes = draft.bytes + message.text.len();
+        let write = PendingWrite {
+            id: draft.id,
+            target,
+            closed_at: draft.closed_at,
+            author,
+            message: message.text,
+            message_fell_back: message.fell_back.is_some(),
+            actions: outcome.decided,
+            objects,
+            source: draft.source(),
+            collections: draft.collections(),
+            types: draft.types(),
+            numbers: draft.numbers.clone(),
+            commit,
+            overwritten,
+            bytes,
+        };
+        if let Some(projection) = &mut self.git.projection {
+            projection.writes.push(write.id);
+        }
+        self.pending.push(Arc::new(write.clone()));
+        Ok(Some(write))
+    }
+
+    /// Scans the folders of these targets at the base commit, without writing.
+    pub(super) fn scan_folders(&mut self, targets: &[Arc<TargetConfig>]) -> Result<(), CycleError> {
+        for target in targets {
+            let scan = self.scan(target)?;
+            self.outcome
+                .folders
+                .retain(|earlier| earlier.target != scan.target);
+            self.outcome.folders.push(scan);
+        }
+        Ok(())
+    }
+
+    fn scan(&mut self, target: &TargetConfig) -> Result<FolderScan, CycleError> {
+        let base_commit = self.git.base_commit.as_ref();
+        let commit = base_commit.and_then(|base_commit| base_commit.root.clone());
+        let policy = self.git.policy(target, target.prune, &[]);
+        let store = self.git.opened_store()?;
+        let snapshot = commit
+            .as_ref()
+            .map(|commit| store.snapshot(commit, &target.folder))
+            .transpose();
+        let scan = |state, layout| FolderScan {
+            target: target.key.clone(),
+            commit: commit.clone(),
+            state,
+            layout,
+            stale_recipients: None,
+            removed: Vec::new(),
+        };
+        let files = match snapshot {
+            Ok(snapshot) => snapshot.map_or_else(Files::default, |snapshot| snapshot.files),
+            Err(error) => {
+                let refusal =
+                    folder_refusal(&error, &target.folder).ok_or_else(|| from_store(&error))?;
+                return Ok(scan(FolderState::Refused(vec![refusal]), None));
+            }
+        };
+        let GitContext {
+            store,
+            folders,
+            keyring,
+            inspection,
+            ..
+        } = &mut *self.git;
+        let contents = store.as_ref().ok_or_else(store_is_closed)?;
+        let tree = FileTree {
+            files: &files,
+            contents,
+        };
+        let found = folders.inspect(tree, &policy)?;
+        let (folder, policy) = (&*folders.known(&policy.folder), &policy);
+        let base = DiffBase {
+            tree,
+            folder,
+            policy,
+        };
+        inspection.record(&target.key, commit.as_ref(), &found, base);
+        let state = match found.folder {
+            FolderVerdict::Accepted(_) => FolderState::Accepted,
+            FolderVerdict::Refused(issues) => FolderState::Refused(issues),
+        };
+        let mut scan = scan(state, Some(found.layout));
+        if let (Some(unobserved), Ok(folder)) =
+            (self.request.unobserved.get(&target.key), folder.accept())
+        {
+            scan.removed
+                .extend(unobserved.iter().filter(|id| !folder.contains(id)).cloned());
+        }
+        if let Some(encryption) = keyring.encryption(&target.key) {
+            let stale = folders
+                .known(&target.folder)
+                .stale_recipients(tree, &encryption.recipients);
+            let stale = stale.map_err(|error| from_read(&error))?;
+            scan.stale_recipients =
+                stale
+                    .keys()
+                    .next()
+                    .map(|first| status_store::StaleRecipients {
+                        files: stale.len(),
+                        first: first.clone(),
+                    });
+        }
+        Ok(scan)
+    }
+}
+
+fn refuse_folder(error: &StoreError, folder: &FolderPath) -> Result<DraftResult, CycleError> {
+    match folder_refusal(error, folder) {
+        Some(refusal) => Ok(DraftResult::FolderRefused(vec![refusal])),
+        None => Err(from_store(error)),
+    }
+}
+
+/// Returns what to plan for a draft, leaving out the changes of the `kept` objects.
+fn intents(draft: &Draft, kept: &BTreeSet<ResourceId>) -> Vec<Intent> {
+    match &draft.kind {
+        DraftKind::Window { entries, .. } => entries
+            .iter()
+            .filter(|entry| !kept.contains(entry.object_id()))
+            .map(|entry| match &entry.change {
+                Change::Upsert { object, .. } => Intent::Upsert(Arc::clone(object)),
+                Change::Remove { id, .. } => Intent::Remove { id: id.clone() },
+            })
+            .collect(),
+        DraftKind::Resync(snapshot) => vec![Intent::Sweep {
+            collection: snapshot.collection.clone(),
+            objects: snapshot.objects.clone(),
+            protected: snapshot.protected.clone(),
+        }],
+    }
+}
+
+/// Returns the objects whose documents the outcome changes.
+pub(super) fn changed(outcome: &Outcome) -> Vec<ResourceId> {
+    let changes = |decision: &Decision| {
+        matches!(
+            decision,
+            Decision::Edited { .. } | Decision::Created { .. } | Decision::Removed { .. }
+        )
+    };
+    outcome
+        .decisions
+        .iter()
+        .filter(|one| changes(&one.decision))
+        .map(|one| one.id.clone())
+        .collect()
+}
+
+pub(super) fn tree_edit(edit: &FileEdit) -> TreeEdit {
+    let content = match &edit.content {
+        FileContent::Plain(bytes) => Some(bytes.clone()),
+        FileContent::Encrypted(bytes) => Some(bytes.as_bytes().to_vec()),
+        FileContent::Removed => None,
+    };
+    TreeEdit {
+        path: edit.path.clone(),
+        content,
+    }
+}
+
+/// Renders the commit message. It names only changed objects, not refused ones.
+fn message(
+    draft: &Draft,
+    target: &TargetConfig,
+    changed: &[ResourceId],
+    requested: Option<&str>,
+) -> Message {
+    match &draft.kind {
+        DraftKind::Window { author, entries } => {
+            let named: Vec<_> = entries
+                .iter()
+                .filter(|entry| changed.contains(entry.object_id()))
+                .collect();
+            let commit = LiveCommit {
+                author,
+                target: &target.key.name,
+                entries: &named,
+            };
+            match requested {
+                Some(message) => target.wording.request(commit, message),
+                None => target.wording.live(commit),
+            }
+        }
+        DraftKind::Resync(snapshot) => target.wording.reconcile(ReconcileCommit {
+            target: &target.key.name,
+            snapshot,
+            changed: changed.len(),
+        }),
+    }
+}
+
+fn refused(outcome: &Outcome) -> BTreeMap<ResourceId, Refusal> {
+    let of_object = |refusal: &Refusal| {
+        refusal
+            .object
+            .clone()
+            .map(|object| (object, refusal.clone()))
+    };
+    outcome.refusals().filter_map(of_object).collect()
+}
+
+/// Returns the deleted objects whose documents are retained.
+fn retained(outcome: &Outcome) -> BTreeSet<ResourceId> {
+    outcome
+        .retained
+        .iter()
+        .map(|kept| kept.id.clone())
+        .collect()
+}

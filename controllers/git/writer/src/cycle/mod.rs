@@ -1,0 +1,25 @@
+//! The Git job: read the refs, plan on the tip, commit in memory, push with compare-and-swap, replay.
+//!
+//! A [`GitContext`] owns all mutable state (remote, local store, unpublished commits) and is returned when the job
+//! ends, so two jobs cannot run at once. The input is a [`CycleRequest`] and the result a [`CycleOutcome`]; both are
+//! plain values. Retry timing and cooldowns belong to the state machine.
+
+mod batch;
+mod cycle_error;
+mod decide;
+mod eviction;
+mod git_context;
+mod inspection;
+mod keep;
+mod order;
+mod overwrite;
+mod projection;
+mod publish;
+mod recovered;
+mod saves;
+mod shared;
+pub(crate) mod tally;
+
+pub use git_context::{Catalogs, Fence, GitContext, Keyring, Ledger, LedgerClosed, policy_of};
+pub use inspection::{Base, Inspection, Unreadable, explain};
+pub use writer_state::cycle::*;

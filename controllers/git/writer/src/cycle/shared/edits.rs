@@ -1,0 +1,244 @@
+//! Plans the edits of a shared folder, which the planner may refuse only because it sees nothing but the tip.
+//!
+//! A value that the tip lacks may be that of the applied commit, and a document that it lacks may have been removed a
+//! moment ago. Earlier commits are read only after such a refusal.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use manifests::plan::RenderedFolder;
+use manifests::{Intent, Outcome, Policy, has_token_at};
+use model::fields::Replaced;
+use model::{DesiredObject, Files, ReadError, RefusalCode, ResourceId};
+use status_store::Leftover;
+use writer_state::applier::{Findings, SharedFolder};
+
+use crate::cycle::order::Cycle;
+use crate::cycle::{CycleError, DraftResult};
+use crate::state::Draft;
+
+/// How many commits are read if none is known to be applied.
+const RECENT_COMMITS: usize = 50;
+/// How many of the commits since a known one are read.
+const MAX_READ: usize = 250;
+
+/// The refused objects that an earlier commit may clear.
+type Refused = BTreeMap<ResourceId, DesiredObject>;
+
+impl Cycle<'_> {
+    /// Plans a draft of a shared folder, and adds its refused fields to the findings.
+    pub(in crate::cycle) fn plan_shared(
+        &mut self,
+        draft: &Draft,
+        files: &Files,
+        intents: &mut [Intent],
+        policy: &Policy,
+        findings: &mut Findings,
+    ) -> Result<Outcome, CycleError> {
+        let key = draft.target_key();
+        let folder = self.request.shared.get(key).cloned().unwrap_or_default();
+        let decided = self
+            .outcome
+            .drafts
+            .iter()
+            .filter_map(|one| match &one.result {
+                DraftResult::Classified(verdict)
+                    if self
+                        .request
+                        .drafts
+                        .iter()
+                        .any(|it| it.id == one.id && it.target_key() == key) =>
+                {
+                    Some(&verdict.findings.refused_fields)
+                }
+                _ => None,
+            });
+        let known: Vec<&Leftover> = decided.flatten().chain(&folder.refused_fields).collect();
+        if !known.is_empty() {
+            upserts(intents).for_each(|object| recall_refused_fields(object, &known));
+        }
+        let mut outcome = self.plan(files, intents, policy, key, draft.closed_at)?;
+        let mut refused: Refused = upserts(intents)
+            .filter(|object| may_be_cleared(object, &outcome))
+            .map(|object| (object.id().clone(), DesiredObject::clone(object)))
+            .collect();
+        if !refused.is_empty() {
+            self.clear(&mut refused, &outcome, &folder, policy)?;
+            let mut is_changed = false;
+            for object in upserts(intents) {
+                if let Some(cleared) = refused.remove(object.id()).filter(|it| it != &**object) {
+                    (*object, is_changed) = (Arc::new(cleared), true);
+                }
+            }
+            if is_changed {
+                outcome = self.plan(files, intents, policy, key, draft.closed_at)?;
+            }
+        }
+        let mut fields = outcome.supplied.clone();
+        for object in upserts(intents)
+            .filter(|it| refusal_code(it, &outcome) == Some(RefusalCode::AppliedElsewhere))
+        {
+            let changed = object.changed_fields().unwrap_or_default().iter();
+            fields.extend(changed.map(|field| (object.id().clone(), field.clone())));
+        }
+        findings
+            .refused_fields
+            .extend(fields.iter().map(|(id, field)| Leftover {
+                object: id.to_string(),
+                field: field.to_string(),
+                manager: String::new(),
+            }));
+        Ok(outcome)
+    }
+
+    /// Returns whether a removed document had a reference to a secret, whose value the object has in its place.
+    fn had_reference(
+        &mut self,
+        object: &DesiredObject,
+        folder: &SharedFolder,
+        policy: &Policy,
+    ) -> Result<bool, CycleError> {
+        let (live, recent) = (object.value().into(), self.recent_commits(folder)?);
+        for commit in folder.applied.iter().chain(&folder.earlier).chain(&recent) {
+            let document = self.read_at(commit, policy, |earlier| earlier.value(object.id()))?;
+            if let Some(document) = document.flatten() {
+                return Ok(manifests::has_reference(&document, &live));
+            }
+        }
+        Ok(false)
+    }
+
+    fn clear(
+        &mut self,
+        refused: &mut Refused,
+        outcome: &Outcome,
+        folder: &SharedFolder,
+        policy: &Policy,
+    ) -> Result<(), CycleError> {
+        let substitutes = policy.sharing.as_ref().is_some_and(|it| it.substitutes);
+        let has_no_document = |id: &ResourceId| outcome.supplied.iter().all(|(of, _)| of != id);
+        let (mut missing, mut edited): (Vec<_>, Vec<_>) = refused
+            .values_mut()
+            .partition(|it| has_no_document(it.id()));
+        // The live object has the substituted values, which may be secret.
+        missing.retain(|_| !substitutes);
+        for object in &mut missing {
+            let name = object.id().to_string();
+            let mut is_removed = folder
+                .leftovers
+                .iter()
+                .any(|left| left.object == name && left.field.is_empty());
+            for commit in &folder.applied {
+                is_removed = is_removed
+                    || self.read_at(commit, policy, |applied| Ok(applied.contains(object.id())))?
+                        == Some(true);
+            }
+            if is_removed && !self.had_reference(object, folder, policy)? {
+                **object = object.clone().with_applier(None);
+            }
+        }
+        let is_open = |edited: &[&mut DesiredObject]| {
+            edited
+                .iter()
+                .any(|it| it.replaced().iter().any(|one| one.value.is_some()))
+        };
+        for commit in folder.applied.iter().chain(&folder.earlier) {
+            if is_open(&edited) {
+                self.read_at(commit, policy, |applied| {
+                    keep_supplied(&mut edited, applied)
+                })?;
+            }
+        }
+        if is_open(&edited) {
+            for commit in self.recent_commits(folder)? {
+                self.read_at(&commit, policy, |applied| {
+                    keep_supplied(&mut edited, applied)
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the commits that may have been applied unseen.
+    fn recent_commits(
+        &mut self,
+        folder: &SharedFolder,
+    ) -> Result<Vec<model::CommitId>, CycleError> {
+        let mut commits = Vec::new();
+        for base in folder.backlog_base.iter().chain(folder.applied.first()) {
+            // There are none after a base that a forced push has removed.
+            if commits.is_empty() {
+                commits = self.commits_since(base)?;
+            }
+        }
+        if let Some(tip) = self.tip().filter(|_| folder.applied.is_empty()) {
+            let history = self.search_history(&tip, None, |it| it.commits.len() >= RECENT_COMMITS);
+            commits = history?.commits;
+            commits.truncate(RECENT_COMMITS);
+        }
+        commits.truncate(MAX_READ);
+        commits.extend(folder.backlog_base.clone());
+        Ok(commits)
+    }
+}
+
+fn upserts(intents: &mut [Intent]) -> impl Iterator<Item = &mut Arc<DesiredObject>> {
+    intents.iter_mut().flat_map(Intent::objects_mut)
+}
+
+/// The user owns a refused field afterwards, so the next edit or snapshot does not show that it is not Git's.
+fn recall_refused_fields(object: &mut Arc<DesiredObject>, known: &[&Leftover]) {
+    let name = object.id().to_string();
+    let changed = object.changed_fields().unwrap_or_default().iter();
+    let recalled = changed
+        .filter(|field| {
+            known
+                .iter()
+                .any(|it| it.object == name && field.overlaps_text(&it.field))
+        })
+        .filter(|field| object.replaced().iter().all(|it| !it.field.overlaps(field)))
+        .map(|field| Replaced {
+            field: field.clone(),
+            value: None,
+        });
+    let replaced: Vec<_> = object.replaced().iter().cloned().chain(recalled).collect();
+    if replaced.len() > object.replaced().len() {
+        *object = Arc::new(DesiredObject::clone(object).with_replaced(replaced));
+    }
+}
+
+fn refusal_code(object: &DesiredObject, outcome: &Outcome) -> Option<RefusalCode> {
+    let at = outcome
+        .decisions
+        .binary_search_by(|one| one.id.cmp(object.id()));
+    Some(outcome.refusal_of(&outcome.decisions[at.ok()?])?.code)
+}
+
+fn may_be_cleared(object: &DesiredObject, outcome: &Outcome) -> bool {
+    object.other_applier().is_none()
+        && matches!(
+            refusal_code(object, outcome),
+            Some(RefusalCode::AppliedElsewhere | RefusalCode::SuppliedByApplier)
+        )
+}
+
+/// Forgets the replaced values that a commit explains.
+fn keep_supplied(
+    edited: &mut [&mut DesiredObject],
+    applied: &mut RenderedFolder<'_>,
+) -> Result<(), ReadError> {
+    for object in edited.iter_mut() {
+        if let Some(document) = applied.value(object.id())? {
+            let supplied = applied.supplied_fields(object)?;
+            let mut replaced = object.replaced().to_vec();
+            // Where the tip has lost a token, a write would have its value.
+            replaced.retain(|one| {
+                one.value.is_none()
+                    || supplied.contains(&one.field)
+                    || has_token_at(&document, &one.field)
+            });
+            **object = object.clone().with_replaced(replaced);
+        }
+    }
+    Ok(())
+}

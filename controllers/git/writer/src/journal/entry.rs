@@ -1,0 +1,126 @@
+//! Encoding and decoding of journal records.
+//!
+//! A change of a sensitive object is encrypted as a whole, including its digests; only its number is in plain text. A
+//! delete carries no content and is written like any other record.
+
+use model::{Change, Delivery};
+use rand::Rng as _;
+use serde::{Deserialize, Serialize};
+use writer_state::save::AcceptedSave;
+
+use super::{
+    DeliveryNumber, EncodedRecord, JournalKey, Numbers, Owner, RecoveredDelivery, Sent, Settled,
+    Settlement,
+};
+
+/// Record kinds. A number is never reused.
+const OWNER: u8 = 1;
+const ACCEPTED: u8 = 2;
+const ACCEPTED_ENCRYPTED: u8 = 3;
+const SENT: u8 = 4;
+const SETTLED: u8 = 5;
+const SAVE: u8 = 6;
+
+/// Format version. Other versions are not read.
+pub(super) const VERSION: u32 = 1;
+
+/// The first record: the format version and the journal's owner.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Header {
+    pub(super) version: u32,
+    pub(super) owner: Owner,
+}
+
+/// A record, read back.
+#[derive(Debug)]
+pub(super) enum Record {
+    Header(Header),
+    Accepted(Box<RecoveredDelivery>),
+    Save(AcceptedSave),
+    Sent(Sent),
+    Settled(Settled),
+    /// Its content cannot be decrypted.
+    Locked(DeliveryNumber),
+    /// The record cannot be decoded.
+    Unreadable,
+}
+
+pub(super) fn header(owner: &Owner) -> EncodedRecord {
+    let (version, owner) = (VERSION, owner.clone());
+    plain(OWNER, &Header { version, owner })
+}
+
+/// Returns `None` for a change that must be encrypted if there is no key.
+pub(super) fn accepted(
+    write: &RecoveredDelivery,
+    key: Option<&JournalKey>,
+) -> Option<EncodedRecord> {
+    if !holds_secrets(&write.delivery) {
+        return Some(plain(ACCEPTED, write));
+    }
+    let key = key?;
+    let plaintext = zeroize::Zeroizing::new(json(write));
+    let number = write.number.0.to_le_bytes();
+    let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
+    let encrypted = key.encrypt(&plaintext, &number, &mut random);
+    Some(
+        [&[ACCEPTED_ENCRYPTED], number.as_slice(), &encrypted]
+            .concat()
+            .into(),
+    )
+}
+
+pub(super) fn save(save: &AcceptedSave) -> EncodedRecord {
+    plain(SAVE, save)
+}
+
+pub(super) fn sent(sent: &Sent) -> EncodedRecord {
+    plain(SENT, sent)
+}
+
+pub(super) fn settled(numbers: Numbers) -> EncodedRecord {
+    // The format requires the field, but no reader uses it.
+    let how = Settlement::Published;
+    plain(SETTLED, &Settled { numbers, how })
+}
+
+fn plain(kind: u8, value: &impl Serialize) -> EncodedRecord {
+    [&[kind], json(value).as_slice()].concat().into()
+}
+
+/// Reads a record.
+pub(super) fn decode(record: &[u8], key: Option<&JournalKey>) -> Record {
+    let Some((&kind, bytes)) = record.split_first() else {
+        return Record::Unreadable;
+    };
+    let read = match kind {
+        OWNER => serde_json::from_slice(bytes).ok().map(Record::Header),
+        ACCEPTED => serde_json::from_slice(bytes).ok().map(Record::Accepted),
+        ACCEPTED_ENCRYPTED => unlock(bytes, key),
+        SAVE => serde_json::from_slice(bytes).ok().map(Record::Save),
+        SENT => serde_json::from_slice(bytes).ok().map(Record::Sent),
+        SETTLED => serde_json::from_slice(bytes).ok().map(Record::Settled),
+        _ => None,
+    };
+    read.unwrap_or(Record::Unreadable)
+}
+
+fn unlock(bytes: &[u8], key: Option<&JournalKey>) -> Option<Record> {
+    let (place, encrypted) = bytes.split_first_chunk::<8>()?;
+    let number = DeliveryNumber(u64::from_le_bytes(*place));
+    let opened = key.and_then(|key| key.open(encrypted, place));
+    let read = opened.and_then(|plain| serde_json::from_slice(&plain).ok());
+    Some(read.map_or(Record::Locked(number), Record::Accepted))
+}
+
+fn holds_secrets(delivery: &Delivery) -> bool {
+    match &delivery.change {
+        Change::Upsert { object, .. } => object.is_sensitive(),
+        Change::Remove { .. } => false,
+    }
+}
+
+fn json(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value)
+        .expect("because names, numbers and JSON values can be written as JSON")
+}

@@ -1,0 +1,576 @@
+//! The I/O shell around the state machine: inbox, clock, timers, Git job and journal. It makes no decisions.
+
+mod journal_writer;
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use model::{Millis, Now, Sensitivity};
+use status_store::{BranchView, DrainState, IntakeState, Publisher, Reader};
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
+use tokio::task::JoinError;
+use tokio_util::sync::CancellationToken;
+use writer_state::save::{AcceptedSave, SaveStatuses};
+
+use crate::cycle::{CycleOutcome, CycleRequest, GitContext};
+use crate::effect::{Dropped, Effect, Occurrence};
+use crate::handle::{BranchHandle, Envelope, InboxItem, LIFECYCLE_CAPACITY, PAYLOAD_CAPACITY};
+use crate::host_limiter::{HostLimiter, HostPermits, Permit};
+use crate::journal::Journal;
+use crate::message::{Accepted, BranchMessage, Event};
+use crate::metrics::BranchMetrics;
+use crate::record::{Line, Recorder, effects_without_content, without_content};
+use crate::state::{BranchIdentity, BranchState, Settings};
+use journal_writer::{Batch, JournalWriter};
+
+/// Limits concurrent Git jobs across all branches. Each uses one of the runtime's 512 blocking threads and may wait for
+/// a second one to write the journal or read a key, so the jobs must not use them all.
+static GIT_JOBS: Semaphore = Semaphore::const_new(256);
+
+/// Source of the current time. Tests advance it manually.
+pub trait Clock: Send + Sync {
+    fn now(&self) -> Now;
+}
+
+/// The system's wall and monotonic clocks.
+#[derive(Debug)]
+pub struct SystemClock {
+    started: Instant,
+}
+
+impl SystemClock {
+    /// Starts the monotonic clock at zero.
+    pub fn start() -> Self {
+        Self {
+            started: Instant::now(),
+        }
+    }
+}
+
+impl Clock for SystemClock {
+    fn now(&self) -> Now {
+        let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+        let wall = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default();
+        Now {
+            monotonic: millis(self.started.elapsed()),
+            wall: millis(wall),
+        }
+    }
+}
+
+/// The branch writer actor.
+pub struct BranchActor {
+    state: BranchState,
+    git_context: Option<GitContext>,
+    /// A replacement remote, applied when the running job ends.
+    next_remote: Option<Box<dyn repository::Remote>>,
+    inbox: mpsc::Receiver<Envelope>,
+    /// Messages received from the inbox and not handled yet.
+    waiting: VecDeque<Envelope>,
+    /// The final event, handled once the queue is empty. No new messages are accepted after it is set.
+    last: Option<Event>,
+    takes_in: bool,
+    journal_writer: JournalWriter,
+    intake: watch::Sender<IntakeState>,
+    publisher: Publisher<BranchView>,
+    saves: Publisher<SaveStatuses>,
+    clock: Arc<dyn Clock>,
+    occurrences: mpsc::Sender<Occurrence>,
+    metrics: BranchMetrics,
+    recorder: Option<(Recorder, String)>,
+    host_limiter: HostPermits,
+    /// A pending permit request.
+    coming: Option<Incoming>,
+    /// Granted permits, until a job takes them.
+    leave: Option<JobPermits>,
+    job: Option<Job>,
+    /// A cycle was requested but cannot be started.
+    cannot_start: bool,
+    spare: Box<dyn Fn() -> Option<GitContext> + Send>,
+}
+
+/// The permits that a Git job needs: one for the host and one for a thread.
+type JobPermits = (Permit, Option<SemaphorePermit<'static>>);
+type Incoming = Pin<Box<dyn Future<Output = JobPermits> + Send>>;
+
+/// A Git job that runs.
+type Job = Pin<Box<dyn Future<Output = JobEnd> + Send>>;
+type JobEnd = Result<(GitContext, CycleOutcome), JoinError>;
+
+/// The branch writer's connections to the rest of the process.
+pub struct Dependencies {
+    pub clock: Arc<dyn Clock>,
+    /// Channel for Events; when it is full, occurrences are dropped and counted.
+    pub occurrences: mpsc::Sender<Occurrence>,
+    pub metrics: BranchMetrics,
+    /// Optional recorder of state machine steps.
+    pub recorder: Option<Recorder>,
+    /// Optional journal of accepted writes.
+    pub journal: Option<Journal>,
+    /// Journal write timeout in milliseconds (usually 30,000), after which changes are accepted without it.
+    pub disk_timeout: Millis,
+    /// The currently sensitive types; a previous writer may have used a different list.
+    pub sensitivity: Sensitivity,
+    /// Limits sessions per host across all branch writers of the process.
+    pub host_limiter: Arc<HostLimiter>,
+    /// Creates a new context after a crashed job has lost the old one.
+    pub spare: Box<dyn Fn() -> Option<GitContext> + Send>,
+}
+
+impl BranchActor {
+    /// Creates a branch writer and its handle. It does nothing until it is [`run`](Self::run).
+    pub fn new(
+        identity: BranchIdentity,
+        settings: Settings,
+        committer: model::Signature,
+        git_context: GitContext,
+        around: Dependencies,
+    ) -> (Self, BranchHandle, Reader<BranchView>) {
+        let name = identity.key.to_string();
+        if let Some(recorder) = &around.recorder {
+            recorder.append(&Line::Started {
+                identity: identity.clone(),
+                settings: settings.clone(),
+                committer: committer.clone(),
+            });
+        }
+        let journal_writer = JournalWriter::new(
+            around.journal,
+            around.sensitivity,
+            around.disk_timeout,
+            identity.key.clone(),
+            Arc::clone(&around.clock),
+            around.metrics.clone(),
+        );
+        let host_limiter = around.host_limiter.at_host_of(&identity.repository);
+        let state = BranchState::new(identity, settings, committer);
+        let (sender, inbox) = mpsc::channel(PAYLOAD_CAPACITY + LIFECYCLE_CAPACITY);
+        let (intake, intake_reader) = watch::channel(IntakeState::Open);
+        let publisher = Publisher::new(state.view());
+        let reader = publisher.reader();
+        let saves = Publisher::new(SaveStatuses::new());
+        let handle = BranchHandle {
+            inbox: sender,
+            room: Arc::new(Semaphore::new(PAYLOAD_CAPACITY)),
+            intake: intake_reader,
+            saves: saves.reader(),
+            clock: Arc::clone(&around.clock),
+        };
+        let actor = Self {
+            state,
+            git_context: Some(git_context),
+            next_remote: None,
+            inbox,
+            waiting: VecDeque::new(),
+            last: None,
+            takes_in: true,
+            journal_writer,
+            intake,
+            publisher,
+            saves,
+            clock: around.clock,
+            occurrences: around.occurrences,
+            metrics: around.metrics,
+            recorder: around.recorder.map(|recorder| (recorder, name)),
+            host_limiter,
+            coming: None,
+            leave: None,
+            job: None,
+            cannot_start: false,
+            spare: around.spare,
+        };
+        (actor, handle, reader)
+    }
+
+    /// Runs until the machine has stopped. Cancelling the token asks it to publish what it has and stop.
+    /// Returns how many writes could not be published.
+    pub async fn run(mut self, shutdown: CancellationToken) -> usize {
+        let mut asked = false;
+        let Some(first) = self.recover(&shutdown).await else {
+            return 0;
+        };
+        let mut ended = self.feed(first);
+        while ended.is_none() {
+            let batch = tokio::select! { biased;
+                () = shutdown.cancelled(), if !asked => {
+                    asked = true;
+                    self.wind_down(Event::ShutDown);
+                    Batch::default()
+                }
+                () = std::future::ready(()), if self.cannot_start => {
+                    self.cannot_start = false;
+                    Event::CycleLost.into()
+                }
+                leave = join(&mut self.coming), if self.coming.is_some() => {
+                    self.coming = None;
+                    self.leave = Some(leave);
+                    Event::PermitGranted.into()
+                }
+                outcome = join(&mut self.job), if self.job.is_some() => self.take_back(outcome).into(),
+                batch = self.journal_writer.next(self.clock.as_ref()) => batch,
+                () = std::future::ready(()), if self.can_take_waiting() => self.take_waiting(),
+                envelope = self.inbox.recv(), if self.takes_in && !self.journal_writer.is_busy() => {
+                    self.receive(envelope);
+                    Batch::default()
+                }
+                () = sleep_until(self.state.next_deadline(), self.clock.as_ref()) => {
+                    Event::Deadline.into()
+                }
+            };
+            for event in batch.events {
+                ended = ended.or(self.feed(event));
+            }
+            // First, so that no checkpoint passes a deletion that the view does not show yet.
+            self.publish();
+            for taken in batch.taken {
+                // The sender may have stopped waiting.
+                let _gone = taken.send(());
+            }
+        }
+        // Cancel a pending permit request, so that another branch gets the permit.
+        self.coming = None;
+        self.leave = None;
+        self.journal_writer.close(self.clock.as_ref()).await;
+        ended.unwrap_or_default()
+    }
+
+    /// Recovers the previous writer's journal and returns the first event. Nothing is written before that, because its
+    /// content is older than incoming changes. A slow disk is reported, messages are queued meanwhile, and shutdown
+    /// does not wait for it.
+    async fn recover(&mut self, shutdown: &CancellationToken) -> Option<Event> {
+        let Some(mut reading) = self.journal_writer.read() else {
+            return Some(Event::Deadline);
+        };
+        let silent_at = Some(self.journal_writer.silent_at());
+        let mut is_told = false;
+        let clock = Arc::clone(&self.clock);
+        let read = loop {
+            tokio::select! { biased;
+                read = &mut reading => break read,
+                () = shutdown.cancelled(), if is_told => return None,
+                () = sleep_until(silent_at, clock.as_ref()), if !is_told => {
+                    is_told = true;
+                    self.journal_writer.report_unread();
+                    self.publish();
+                }
+                envelope = self.inbox.recv(), if self.takes_in => self.receive(envelope),
+            }
+        };
+        if let Ok((journal, recovered)) = &read
+            && let Some(loss) = recovered.losses.first()
+        {
+            self.announce(Occurrence::JournalLost {
+                branch: self.state.identity().key.clone(),
+                uid: journal.log().branch_uid(),
+                cause: loss.clone(),
+            });
+        }
+        let recovered = self.journal_writer.take_read(read).await;
+        Some(recovered.unwrap_or(Event::Deadline))
+    }
+
+    /// Stops accepting messages. Queued ones are handled first, then `last`.
+    fn wind_down(&mut self, last: Event) {
+        self.inbox.close();
+        self.takes_in = false;
+        while let Ok(envelope) = self.inbox.try_recv() {
+            self.waiting.push_back(envelope);
+        }
+        // Shutdown does not wait for a retiring branch.
+        self.last = Some(last);
+    }
+
+    /// Queues the inbox's messages in order.
+    fn receive(&mut self, envelope: Option<Envelope>) {
+        let Some(envelope) = envelope else {
+            // All handles were dropped, so no more messages will come.
+            return self.wind_down(Event::ShutDown);
+        };
+        self.waiting.push_back(envelope);
+        while let Ok(envelope) = self.inbox.try_recv() {
+            self.waiting.push_back(envelope);
+        }
+    }
+
+    fn can_take_waiting(&self) -> bool {
+        !self.journal_writer.is_busy() && (!self.waiting.is_empty() || self.last.is_some())
+    }
+
+    /// Takes queued messages, up to one journal batch. Returns those that need no disk write.
+    fn take_waiting(&mut self) -> Batch {
+        let mut batch = Batch::default();
+        while let Some(envelope) = self.waiting.pop_front() {
+            // A target's folder must be known before a change for it is journaled.
+            let is_settings = matches!(
+                envelope.letter,
+                InboxItem::Message(BranchMessage::ConfigureTarget(_))
+            );
+            if is_settings && batch.has_deliveries() {
+                self.waiting.push_front(envelope);
+                break;
+            }
+            self.put(envelope, &mut batch);
+            if is_settings {
+                break;
+            }
+        }
+        let ready = if batch.has_deliveries() {
+            self.journal_writer.write(batch)
+        } else {
+            Some(batch)
+        };
+        let mut ready = ready.unwrap_or_default();
+        if self.waiting.is_empty() && !self.journal_writer.is_busy() {
+            ready.events.extend(self.last.take());
+        }
+        ready
+    }
+
+    fn put(&mut self, envelope: Envelope, batch: &mut Batch) {
+        let arrived = envelope.arrived;
+        let message = match envelope.letter {
+            InboxItem::Delivery(delivery) => {
+                let folder = self.state.folder_of(&delivery.target);
+                batch.folders.push(folder);
+                let number = self.journal_writer.number();
+                let delivery = *delivery;
+                BranchMessage::Deliver(Box::new(Accepted { number, delivery }))
+            }
+            InboxItem::Save(save) => BranchMessage::Save(AcceptedSave {
+                number: self.journal_writer.number(),
+                arrived: arrived.wall,
+                save,
+            }),
+            InboxItem::Message(message) => message,
+            InboxItem::Remote(remote) => {
+                self.next_remote = Some(remote);
+                BranchMessage::CredentialChanged
+            }
+        };
+        let event = Event::Received { arrived, message };
+        if matches!(
+            event,
+            Event::Received {
+                message: BranchMessage::Retire,
+                ..
+            }
+        ) {
+            return self.wind_down(event);
+        }
+        batch.events.push(event);
+        batch.taken.extend(envelope.taken);
+        batch.room.extend(envelope.room);
+    }
+
+    fn feed(&mut self, event: Event) -> Option<usize> {
+        let now = self.clock.now();
+        let recorded = self.recorder.as_ref().map(|_| without_content(&event));
+        let effects = self.state.step(now, event);
+        if let (Some((recorder, branch)), Some(event)) = (&self.recorder, recorded) {
+            let effects = effects_without_content(&effects);
+            recorder.append(&Line::Step {
+                branch: branch.clone(),
+                now,
+                event,
+                effects,
+            });
+        }
+        let mut ended = None;
+        for effect in effects {
+            match effect {
+                Effect::RequestPermit => self.request_permit(),
+                Effect::RunCycle(request) => self.start(*request),
+                Effect::Announce(occurrence) => self.announce(*occurrence),
+                Effect::Settle(settled) => self.journal_writer.settle(settled),
+                Effect::Dropped(dropped) => self.note_dropped(&dropped),
+                Effect::Stopped { unpublished } => ended = Some(unpublished),
+            }
+        }
+        self.intake.send_if_modified(|current| {
+            let changed = *current != self.state.intake();
+            *current = self.state.intake();
+            changed
+        });
+        ended
+    }
+
+    fn publish(&self) {
+        let mut view = self.state.view();
+        view.journal = self.journal_writer.state().clone();
+        // The process may exit on `Retrying` with a healthy journal, so that waits for the running flush to prove it.
+        if view.drain == Some(DrainState::Retrying) && self.journal_writer.is_busy() {
+            view.drain = Some(DrainState::Publishing);
+        }
+        self.publisher.set(view);
+        self.saves.set(self.state.save_statuses());
+    }
+
+    fn request_permit(&mut self) {
+        let permit = self.host_limiter.clone().wait();
+        self.coming = Some(Box::pin(async move {
+            let permit = permit.await;
+            // The semaphore is never closed; the job would also run without a permit.
+            (permit, GIT_JOBS.acquire().await.ok())
+        }));
+    }
+
+    fn start(&mut self, request: CycleRequest) {
+        let leave = self.leave.take();
+        let git_context = self.git_context.take().or_else(|| (self.spare)());
+        let (Some(mut git_context), Some((permit, thread))) = (git_context, leave) else {
+            self.cannot_start = true;
+            return;
+        };
+        if let Some(remote) = self.next_remote.take() {
+            git_context.use_remote(remote);
+        }
+        if let Some(ledger) = self.journal_writer.ledger() {
+            git_context.use_ledger(ledger);
+        }
+        let metrics = self.metrics.clone();
+        let work = move || {
+            // An abandoned job keeps running, and keeps its thread until it ends.
+            let _held = thread;
+            let started = Instant::now();
+            let may_push =
+                request.publish && !(request.drafts.is_empty() && request.pending.is_empty());
+            let (drafts, pending) = (request.drafts.clone(), request.pending.clone());
+            let saves = request.saves.iter();
+            let worded = saves.filter(|save| save.accepted.save.message.is_some());
+            let worded_by_save: Vec<_> = worded.map(|save| save.write).collect();
+            let outcome = git_context.run(request);
+            metrics.note_cycle(&outcome, may_push, started.elapsed());
+            for replay in &outcome.replayed {
+                if let Some(before) = pending.iter().find(|write| write.id == replay.id) {
+                    metrics.note_replay(before, replay);
+                }
+            }
+            for decided in &outcome.drafts {
+                if let Some(draft) = drafts.iter().find(|draft| draft.id == decided.id) {
+                    metrics.note_draft(draft, &decided.result, worded_by_save.contains(&draft.id));
+                }
+            }
+            (git_context, outcome)
+        };
+        let work = tokio::task::spawn_blocking(work);
+        self.job = Some(Box::pin(permit.during(work)));
+    }
+
+    fn take_back(&mut self, outcome: JobEnd) -> Event {
+        self.job = None;
+        match outcome {
+            Ok((git_context, outcome)) => {
+                self.git_context = Some(git_context);
+                if let Some(cycle_error) = &outcome.cycle_error {
+                    let branch = &self.state.identity().key;
+                    tracing::warn!(%branch, kind = ?cycle_error.kind, "cannot publish: {}", cycle_error.message);
+                    // The journal is now the only copy, and may have failed since its last flush.
+                    self.journal_writer.start_flush();
+                }
+                Event::CycleDone(Box::new(outcome))
+            }
+            Err(_) => {
+                tracing::error!(branch = %self.state.identity().key, "the Git job crashed");
+                Event::CycleLost
+            }
+        }
+    }
+
+    fn note_dropped(&self, dropped: &Dropped) {
+        let branch = &self.state.identity().key;
+        let (target, reason) = (&dropped.target, dropped.why.as_str());
+        if dropped.why.is_loss() {
+            tracing::warn!(
+                %branch, %target, reason, changes = dropped.count,
+                "dropped accepted changes; a resync restores their state without their authors"
+            );
+        }
+        self.metrics.note_dropped(dropped.why, dropped.count);
+    }
+
+    fn announce(&self, occurrence: Occurrence) {
+        let branch = &self.state.identity().key;
+        match &occurrence {
+            Occurrence::Published {
+                target,
+                commit,
+                count,
+                subject,
+                ..
+            } => {
+                tracing::info!(%branch, %target, %commit, objects = count, %subject, "published");
+            }
+            Occurrence::Overwritten {
+                target,
+                commit,
+                overwritten,
+            } => {
+                let (path, overwritten) = (&overwritten.path, &overwritten.commit);
+                tracing::warn!(%branch, %target, %commit, %overwritten, %path, "replaced a change that was not applied");
+            }
+            Occurrence::Unobserved { target, documents } => {
+                tracing::warn!(%branch, %target, documents = documents.count, "keeping documents whose objects may have been deleted unobserved");
+            }
+            Occurrence::RemovalWithheld {
+                target,
+                object,
+                cause,
+                ..
+            } => {
+                tracing::warn!(%branch, %target, %object, "not writing a removal, because {cause}");
+            }
+            Occurrence::ControllerOwned { target, objects } => {
+                tracing::warn!(%branch, %target, documents = objects.len(), "not updating documents whose objects a controller owns");
+            }
+            Occurrence::Refused { target, refusal } => {
+                tracing::warn!(%branch, %target, code = %refusal.code, "not written: {refusal}");
+            }
+            // Reported by the code that removes the journal, when no writer exists.
+            Occurrence::GivenUp { .. } => {}
+            // Logged with the effect that counts them.
+            Occurrence::Dropped { .. } => {}
+            // The journal writer logs each loss.
+            Occurrence::JournalLost { .. } => {}
+        }
+        if self.occurrences.try_send(occurrence).is_err() {
+            self.metrics.note_dropped_announcement();
+        }
+    }
+}
+
+async fn join<T>(awaited: &mut Option<Pin<Box<dyn Future<Output = T> + Send>>>) -> T {
+    match awaited {
+        Some(awaited) => awaited.await,
+        None => std::future::pending().await,
+    }
+}
+
+async fn sleep_until(deadline: Option<u64>, clock: &dyn Clock) {
+    match deadline {
+        None => std::future::pending().await,
+        Some(at) => {
+            let wait = at.saturating_sub(clock.now().monotonic);
+            tokio::time::sleep(Duration::from_millis(wait)).await;
+        }
+    }
+}
+
+/// Creates the state machine for a replay from a record's identity, settings and committer.
+pub fn restart(line: &Line) -> Option<BranchState> {
+    match line {
+        Line::Started {
+            identity,
+            settings,
+            committer,
+        } => Some(BranchState::new(
+            identity.clone(),
+            settings.clone(),
+            committer.clone(),
+        )),
+        Line::Step { .. } => None,
+    }
+}

@@ -1,0 +1,96 @@
+//! The directory of running actors.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use model::{BranchName, GitBranchKey, GitProviderKey, KubeProviderKey, Millis, RepositoryId, Uid};
+use tokio::sync::watch;
+
+use crate::branch_view::BranchView;
+use crate::publish::Reader;
+use crate::source_view::SourceView;
+
+/// A running branch writer.
+#[derive(Debug, Clone)]
+pub struct BranchEntry {
+    /// UID of the `GitBranch`.
+    pub uid: Uid,
+    /// When the `GitBranch` was created, in wall-clock milliseconds since 1970.
+    pub created_at: Millis,
+    /// The provider whose credential it uses.
+    pub provider: GitProviderKey,
+    /// The repository that it writes.
+    pub repository: RepositoryId,
+    /// The branch that it writes.
+    pub branch: BranchName,
+    pub view: Reader<BranchView>,
+}
+
+/// A running source actor.
+#[derive(Debug, Clone)]
+pub struct SourceEntry {
+    pub view: Reader<SourceView>,
+}
+
+/// All running actors, keyed by the object that each serves.
+#[derive(Debug, Clone, Default)]
+pub struct Directory {
+    pub branches: BTreeMap<GitBranchKey, BranchEntry>,
+    pub sources: BTreeMap<KubeProviderKey, SourceEntry>,
+}
+
+/// Write side of the directory, owned by the supervisor.
+#[derive(Debug)]
+pub struct DirectoryWriter {
+    current: Arc<ArcSwap<Directory>>,
+    revision: watch::Sender<u64>,
+}
+
+/// Read side of the directory.
+#[derive(Debug, Clone)]
+pub struct DirectoryReader {
+    current: Arc<ArcSwap<Directory>>,
+    revision: watch::Receiver<u64>,
+}
+
+impl DirectoryWriter {
+    /// Creates an empty directory.
+    pub fn new() -> Self {
+        Self {
+            current: Arc::default(),
+            revision: watch::Sender::new(0),
+        }
+    }
+
+    /// Replaces the directory and wakes waiting readers.
+    pub fn set(&self, directory: Directory) {
+        self.current.store(Arc::new(directory));
+        self.revision.send_modify(|revision| *revision += 1);
+    }
+
+    pub fn reader(&self) -> DirectoryReader {
+        DirectoryReader {
+            current: Arc::clone(&self.current),
+            revision: self.revision.subscribe(),
+        }
+    }
+}
+
+impl Default for DirectoryWriter {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl DirectoryReader {
+    /// Returns the directory as it is now.
+    pub fn now(&self) -> Arc<Directory> {
+        self.current.load_full()
+    }
+
+    /// Waits until an actor is added or removed. Returns `false` once the writer is dropped.
+    pub async fn changed(&mut self) -> bool {
+        self.revision.changed().await.is_ok()
+    }
+}

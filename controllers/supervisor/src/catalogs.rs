@@ -1,0 +1,144 @@
+//! Gives branch writers the kinds that each target's cluster serves.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use manifests::TypeCatalog;
+use manifests::plan::Defaults;
+use model::{DesiredObject, TargetKey};
+use source::{Connection, TypeCatalogView};
+use status_store::Reader;
+use writer::cycle::Catalogs;
+
+/// Finds the catalog of a target through the source that it is mirrored from.
+#[derive(Clone, Default)]
+pub(crate) struct CatalogsByTarget {
+    clusters: Arc<ArcSwap<BTreeMap<TargetKey, Cluster>>>,
+    /// Cache of the catalogs derived from each view. A value that is replaced concurrently is derived again.
+    read: Arc<ArcSwap<BTreeMap<TargetKey, Known>>>,
+}
+
+/// The cluster that a target is mirrored from.
+pub(crate) struct Cluster {
+    pub(crate) catalog: Reader<TypeCatalogView>,
+    pub(crate) connection: Connection,
+    pub(crate) settings: Arc<source::Settings>,
+    /// Set if the folder is shared.
+    pub(crate) appliers: Option<source::ApplierLookup>,
+}
+
+/// The catalog derived from one view.
+#[derive(Clone)]
+struct Known {
+    view: Arc<TypeCatalogView>,
+    types: Arc<TypeCatalog>,
+    defaults: Defaults,
+}
+
+impl Known {
+    /// Derives the catalog from a view. Types change more often than schemas, which are most of the work.
+    fn of(view: Arc<TypeCatalogView>, before: Option<&Self>) -> Self {
+        let defaults = match before {
+            Some(before) if before.view.schemas == view.schemas => before.defaults.clone(),
+            Some(_) | None => {
+                let mut defaults = Defaults::builtin();
+                for kind in &view.schemas {
+                    defaults.add_schema(&kind.type_id, &kind.version, &kind.schema);
+                }
+                defaults
+            }
+        };
+        Self {
+            types: Arc::new(view.types.iter().collect()),
+            defaults,
+            view,
+        }
+    }
+}
+
+impl CatalogsByTarget {
+    pub(crate) fn set(&self, clusters: BTreeMap<TargetKey, Cluster>) {
+        let mut read = BTreeMap::clone(&self.read.load());
+        read.retain(|target, _| clusters.contains_key(target));
+        self.clusters.store(Arc::new(clusters));
+        self.read.store(Arc::new(read));
+    }
+
+    fn known(&self, target: &TargetKey) -> Option<Known> {
+        let view = self.clusters.load().get(target)?.catalog.now();
+        let read = self.read.load();
+        let known = read.get(target);
+        if let Some(known) = known.filter(|known| Arc::ptr_eq(&known.view, &view)) {
+            return Some(known.clone());
+        }
+        // The targets of one cluster share a catalog.
+        let shared = read.values().find(|other| Arc::ptr_eq(&other.view, &view));
+        let known = shared.cloned().unwrap_or_else(|| Known::of(view, known));
+        let mut read = BTreeMap::clone(&read);
+        read.insert(target.clone(), known.clone());
+        self.read.store(Arc::new(read));
+        Some(known)
+    }
+}
+
+impl Catalogs for CatalogsByTarget {
+    fn of(&self, target: &TargetKey) -> Arc<TypeCatalog> {
+        self.known(target)
+            .map_or_else(Arc::default, |known| known.types)
+    }
+
+    fn defaults(&self, target: &TargetKey) -> Defaults {
+        self.known(target)
+            .map_or_else(Defaults::builtin, |known| known.defaults)
+    }
+
+    fn read_as(
+        &self,
+        target: &TargetKey,
+        object: &DesiredObject,
+        version: &str,
+    ) -> Result<Option<DesiredObject>, String> {
+        let clusters = self.clusters.load_full();
+        let cluster = clusters
+            .get(target)
+            .ok_or("the target has no source any more")?;
+        // Git jobs run on threads of the runtime that may block.
+        let read = cluster
+            .connection
+            .read_as(object, version, &cluster.settings);
+        tokio::runtime::Handle::current().block_on(read)
+    }
+
+    fn is_terminating(&self, target: &TargetKey, namespace: &model::Namespace) -> bool {
+        let clusters = self.clusters.load_full();
+        clusters.get(target).is_none_or(|cluster| {
+            let read = cluster.connection.is_terminating(namespace);
+            tokio::runtime::Handle::current()
+                .block_on(read)
+                .unwrap_or(true)
+        })
+    }
+
+    fn list(
+        &self,
+        target: &TargetKey,
+        served: &model::ServedType,
+        namespace: Option<&model::Namespace>,
+        name: Option<&str>,
+    ) -> Result<Vec<DesiredObject>, String> {
+        let clusters = self.clusters.load_full();
+        let cluster = clusters
+            .get(target)
+            .ok_or("the target has no source any more")?;
+        let list = cluster
+            .connection
+            .look_up(served, namespace, name, &cluster.settings);
+        let objects = tokio::runtime::Handle::current().block_on(list)?;
+        let mark = |object: DesiredObject| match &cluster.appliers {
+            Some(appliers) => appliers.mark_other(object),
+            None => object,
+        };
+        Ok(objects.into_iter().map(mark).collect())
+    }
+}

@@ -1,0 +1,569 @@
+//! The supervisor loop that owns all actors.
+
+mod local_stores;
+mod published;
+mod shutdown;
+mod sources;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::{GitBranchKey, KubeProviderKey, TargetKey};
+use source::TargetDeclaration;
+use status_store::DirectoryWriter;
+use tokio::sync::mpsc;
+use tokio::task::{Id, JoinError, JoinSet};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use writer::journal::{JournalKey, SharedJournals};
+use writer::record::Recorder;
+use writer::{BranchMessage, Clock, Occurrence};
+
+use crate::order::{
+    BranchOrder, BranchSigning, BranchWriter, Command, MirrorOrder, SourceOrder, SupervisorHandle,
+};
+use crate::placement::{Due, Incarnation, Placements};
+use crate::restarts::{ActorKey, Restarts};
+use crate::workers::{BranchSlot, Lookups, SourceSlot, enlist_branch, enlist_source};
+
+/// How many commands may wait.
+const INBOX_CAPACITY: usize = 64;
+
+/// Configuration and shared dependencies of the actors.
+#[derive(Clone)]
+pub struct Settings {
+    /// Directory for local stores and journals.
+    pub data_dir: PathBuf,
+    pub branch: writer::Settings,
+    pub source: source::Settings,
+    pub clock: Arc<dyn Clock>,
+    /// Channel for occurrences that become Events.
+    pub occurrences: mpsc::Sender<Occurrence>,
+    pub branch_metrics: writer::metrics::Metrics,
+    pub source_metrics: source::Metrics,
+    /// Optional recorder of the branch writers' steps.
+    pub recorder: Option<Recorder>,
+    /// Time that branch writers get to publish their pending writes at shutdown.
+    pub shutdown_budget: Duration,
+}
+
+/// The supervisor.
+pub struct Supervisor {
+    settings: Settings,
+    commands: mpsc::Receiver<Command>,
+    directory: DirectoryWriter,
+    lookups: Lookups,
+    branches: BTreeMap<GitBranchKey, BranchSlot>,
+    /// Every usable KubeProvider; `sources` has those that a target uses.
+    providers: BTreeMap<KubeProviderKey, SourceOrder>,
+    sources: BTreeMap<KubeProviderKey, SourceSlot>,
+    placements: Placements,
+    checkpoints: source::Checkpoints,
+    actors: JoinSet<()>,
+    who: BTreeMap<Id, ActorKey>,
+    restarts: Restarts<RestartKind>,
+    next_incarnation: Incarnation,
+    /// Aborts all Git sessions.
+    calls: CancellationToken,
+    drain: Option<shutdown::Drain>,
+}
+
+/// The actor to restart.
+enum RestartKind {
+    Branch(Box<BranchOrder>),
+    Source(Box<SourceOrder>),
+}
+
+impl Supervisor {
+    /// Creates an empty supervisor and its handle. The supervisor publishes its running actors to `directory`.
+    pub fn new(settings: Settings, directory: DirectoryWriter) -> (Self, SupervisorHandle) {
+        let (sender, commands) = mpsc::channel(INBOX_CAPACITY);
+        let handle = SupervisorHandle {
+            commands: sender,
+            directory: directory.reader(),
+            checkpoints: source::Checkpoints::default(),
+        };
+        let supervisor = Self {
+            settings,
+            commands,
+            directory,
+            lookups: Lookups::default(),
+            branches: BTreeMap::new(),
+            providers: BTreeMap::new(),
+            sources: BTreeMap::new(),
+            placements: Placements::default(),
+            checkpoints: handle.checkpoints.clone(),
+            actors: JoinSet::new(),
+            who: BTreeMap::new(),
+            restarts: Restarts::default(),
+            next_incarnation: 1,
+            calls: CancellationToken::new(),
+            drain: None,
+        };
+        (supervisor, handle)
+    }
+
+    /// Makes every branch writer check the fence before each push.
+    pub fn use_fence(&mut self, fence: Arc<dyn writer::cycle::Fence>) {
+        self.lookups.fence = Some(fence);
+    }
+
+    /// Keeps the journals in a shared store instead of the data directory.
+    pub fn use_shared_journals(&mut self, journals: SharedJournals) {
+        self.lookups.shared_journals = Some(journals);
+    }
+
+    /// Runs until the token is cancelled, then stops the watches, lets the branch writers make their final push and
+    /// returns once all have exited. Call [`SupervisorHandle::drain`] first. Dropping the future aborts all Git sessions.
+    pub async fn run(mut self, shutdown: CancellationToken) {
+        let _abort_sessions = self.calls.clone().drop_guard();
+        loop {
+            let drain_check = self.next_drain_check();
+            tokio::select! { biased;
+                () = shutdown.cancelled() => break,
+                Some(ended) = self.actors.join_next_with_id() => self.take_end(ended),
+                () = wait_for(self.restarts.next()) => self.restart_due(),
+                () = wait_for(drain_check) => {}
+                command = self.commands.recv() => match command {
+                    Some(command) => self.obey(command).await,
+                    None => break,
+                },
+            }
+            self.send_due().await;
+            self.advance_drain().await;
+        }
+        self.end().await;
+    }
+
+    async fn obey(&mut self, command: Command) {
+        match command {
+            Command::ForgetBranch(key, uid) => self.forget_branch(&key, &uid),
+            Command::KeepBranch(order) => self.keep_branch(*order).await,
+            Command::RetireBranch(key) => self.retire_branch(&key).await,
+            Command::Protect(key, journal_key) => self.protect(&key, journal_key),
+            Command::Sign(key, signing) => self.sign(&key, signing).await,
+            Command::PushNotice(key) => {
+                if let Some(slot) = self.branches.get(&key) {
+                    let _gone = slot.handle.notify(BranchMessage::PushNotice).await;
+                }
+            }
+            Command::WriterOf(target, reply) => {
+                let placement = self.placements.get(&target);
+                let slot =
+                    placement.and_then(|placement| self.branches.get(&placement.order.branch));
+                let _gone =
+                    reply.send(slot.filter(|slot| !slot.retiring).map(|slot| BranchWriter {
+                        branch: slot.order.identity.branch.clone(),
+                        handle: slot.handle.clone(),
+                    }));
+            }
+            Command::MirrorOf(target, reply) => {
+                let _gone = reply.send(self.lookups.mirrors.now().get(&target).cloned());
+            }
+            Command::Refresh(key) => {
+                if let Some(slot) = self.branches.get(&key) {
+                    let _gone = slot.handle.notify(BranchMessage::Refresh).await;
+                }
+            }
+            Command::KeepSource(order) => self.set_provider(*order),
+            Command::DropSource(key) => self.remove_provider(&key),
+            Command::Mirror(order) => self.mirror(*order).await,
+            Command::Withdraw(target) => self.withdraw(&target).await,
+            Command::Evict(target) => self.evict(&target).await,
+            Command::EvictRecovered(key, except) => {
+                if let Some(slot) = self.branches.get(&key) {
+                    let message = BranchMessage::EvictRecovered { except };
+                    let _gone = slot.handle.notify(message).await;
+                }
+            }
+            Command::Resync(target, collection) => {
+                if let Some(source) = self.source_of(&target) {
+                    let _gone = source.resync(target, collection).await;
+                }
+            }
+            Command::SourceOf(target, reply) => drop(reply.send(self.source_of(&target).cloned())),
+            Command::AcknowledgeGaps(target) => {
+                let placement = self.placements.get(&target);
+                if let Some(slot) = placement.and_then(|it| self.branches.get(&it.order.branch)) {
+                    let _gone = slot
+                        .handle
+                        .notify(BranchMessage::AcknowledgeGaps(target))
+                        .await;
+                }
+            }
+            Command::DropStrayStores(live) => self.drop_stray_stores(live),
+            Command::Barrier(reply) => drop(reply),
+            Command::Drain {
+                is_journal_durable,
+                done,
+            } => self.begin_drain(is_journal_durable, done),
+        }
+    }
+
+    async fn keep_branch(&mut self, mut order: BranchOrder) {
+        let key = order.identity.key.clone();
+        let Some(slot) = self.branches.get_mut(&key) else {
+            let again = RestartKind::Branch(Box::new(order));
+            return self.start_unless_waiting(&ActorKey::Branch(key), again);
+        };
+        let same_writer = slot.order.identity == order.identity
+            && slot.order.uid == order.uid
+            && slot.order.provider == order.provider
+            && slot.order.provider_uid == order.provider_uid;
+        if slot.retiring || !same_writer {
+            slot.successor = Some(order);
+            return self.retire(&key).await;
+        }
+        if slot.order.committer != order.committer {
+            let _gone = slot
+                .handle
+                .notify(BranchMessage::UseCommitter(order.committer.clone()))
+                .await;
+        }
+        if slot.order.remote_stamp != order.remote_stamp {
+            match (order.remote)(slot.calls.clone()) {
+                Ok(remote) => {
+                    let _gone = slot.handle.use_remote(remote).await;
+                }
+                Err(error) => {
+                    tracing::error!(branch = %key, "cannot use the new credential: {error}");
+                    return;
+                }
+            }
+        }
+        match &order.journal_key {
+            Some(_) => drop(slot.journal_key.set(order.journal_key.clone())),
+            // Keep the current key while none is available: it was valid.
+            None => order.journal_key.clone_from(&slot.order.journal_key),
+        }
+        let signing = order.signing.clone();
+        // The stored order records which key is in use.
+        order.signing.clone_from(&slot.order.signing);
+        slot.order = order;
+        self.sign(&key, signing).await;
+    }
+
+    async fn sign(&mut self, key: &GitBranchKey, signing: Option<BranchSigning>) {
+        let Some(slot) = self.branches.get_mut(key) else {
+            return;
+        };
+        let stamp =
+            |signing: &Option<BranchSigning>| signing.as_ref().map(|signing| signing.stamp.clone());
+        if stamp(&slot.order.signing) != stamp(&signing) {
+            self.lookups.keys.sign(key, signing.as_ref());
+            slot.order.signing = signing;
+            // Writes that waited for a key can be retried immediately.
+            let _gone = slot.handle.notify(BranchMessage::CredentialChanged).await;
+        }
+    }
+
+    fn protect(&mut self, key: &GitBranchKey, journal_key: JournalKey) {
+        if let Some(slot) = self.branches.get_mut(key) {
+            slot.order.journal_key = Some(journal_key.clone());
+            slot.journal_key.set(Some(journal_key));
+        }
+    }
+
+    async fn retire_branch(&mut self, key: &GitBranchKey) {
+        if let Some(RestartKind::Branch(order)) =
+            self.restarts.forget(&ActorKey::Branch(key.clone()))
+        {
+            self.remove_store(key, &order.uid);
+        }
+        if let Some(slot) = self.branches.get_mut(key) {
+            slot.successor = None;
+            self.retire(key).await;
+        }
+    }
+
+    async fn retire(&mut self, key: &GitBranchKey) {
+        let Some(slot) = self.branches.get_mut(key) else {
+            return;
+        };
+        if !slot.retiring {
+            slot.retiring = true;
+            let _gone = slot.handle.notify(BranchMessage::Retire).await;
+        }
+    }
+
+    fn start_branch(&mut self, order: BranchOrder) {
+        let incarnation = self.new_incarnation();
+        let key = order.identity.key.clone();
+        let calls = self.calls.child_token();
+        self.lookups.keys.sign(&key, order.signing.as_ref());
+        match enlist_branch(&order, incarnation, &self.settings, &self.lookups, calls) {
+            Ok((actor, slot)) => {
+                let cancel = slot.cancel.clone();
+                let name = key.clone();
+                let ended = async move {
+                    let unpublished = actor.run(cancel.clone()).await;
+                    if unpublished > 0 {
+                        // Changes lost with a branch are counted when its journal is removed.
+                        let kept = cancel.is_cancelled();
+                        tracing::warn!(branch = %name, unpublished, kept_in_journal = kept, "stopped with writes that were not published");
+                    }
+                };
+                let id = self.actors.spawn(ended).id();
+                self.who.insert(id, ActorKey::Branch(key.clone()));
+                self.branches.insert(key, slot);
+                self.publish_directory();
+            }
+            Err(error) => {
+                tracing::error!(branch = %key, "cannot start the branch writer: {error}");
+                let again = RestartKind::Branch(Box::new(order));
+                self.start_later(ActorKey::Branch(key), again, Duration::ZERO);
+            }
+        }
+    }
+
+    fn keep_source(&mut self, order: SourceOrder) {
+        match self.sources.get(&order.key) {
+            None => {
+                let who = ActorKey::Source(order.key.clone());
+                self.start_unless_waiting(&who, RestartKind::Source(Box::new(order)));
+            }
+            Some(slot) if slot.order.stamp == order.stamp => {}
+            Some(_) => {
+                self.drop_source(&order.key);
+                self.start_source(order);
+            }
+        }
+    }
+
+    fn drop_source(&mut self, key: &KubeProviderKey) {
+        self.restarts.forget(&ActorKey::Source(key.clone()));
+        if let Some(slot) = self.sources.remove(key) {
+            slot.cancel.cancel();
+            self.publish_directory();
+        }
+    }
+
+    fn start_source(&mut self, order: SourceOrder) {
+        let incarnation = self.new_incarnation();
+        let (slot, publishers, inbox) = enlist_source(&order, incarnation);
+        let key = order.key.clone();
+        let clock = Arc::clone(&self.settings.clock);
+        let source = source::Source {
+            key: key.clone(),
+            connection: order.connection.clone(),
+            settings: self.settings.source.clone(),
+            publishers,
+            clock: Arc::new(move || clock.now()),
+            metrics: self.settings.source_metrics.clone(),
+            checkpoints: self.checkpoints.clone(),
+        };
+        let run = source.run(inbox, slot.cancel.clone());
+        let id = self.actors.spawn(run).id();
+        self.who.insert(id, ActorKey::Source(key.clone()));
+        self.sources.insert(key, slot);
+        self.publish_directory();
+    }
+
+    async fn mirror(&mut self, order: MirrorOrder) {
+        let source = order.source.clone();
+        if let Some(before) = self.placements.set(order) {
+            self.take_away(&before).await;
+            self.sync_source(&before.source);
+        }
+        self.sync_source(&source);
+        self.publish_targets();
+    }
+
+    async fn withdraw(&mut self, target: &TargetKey) {
+        if let Some(before) = self.placements.remove(target) {
+            self.take_away(&before).await;
+            self.sync_source(&before.source);
+        }
+        self.publish_targets();
+    }
+
+    /// A target that was withdrawn earlier has no placement, so its writes are found in the views.
+    async fn evict(&mut self, target: &TargetKey) {
+        let placed = self.placements.get(target);
+        let placed = placed.map(|placement| placement.order.branch.clone());
+        if placed.is_some() {
+            self.withdraw(target).await;
+        }
+        for (key, slot) in &self.branches {
+            let view = slot.view.now();
+            if placed.as_ref() == Some(key)
+                || view.targets.contains_key(target)
+                || view.pending.iter().any(|write| write.target == *target)
+            {
+                let message = BranchMessage::EvictTarget(target.clone());
+                let _gone = slot.handle.notify(message).await;
+            }
+        }
+    }
+
+    /// Removes a target from its previous actors: first the watches, then the folder.
+    async fn take_away(&mut self, order: &MirrorOrder) {
+        let target = &order.config.key;
+        if let Some(slot) = self.sources.get(&order.source) {
+            let _gone = slot.handle.withdraw(target.clone()).await;
+        }
+        if let Some(slot) = self.branches.get(&order.branch) {
+            let _gone = slot
+                .handle
+                .notify(BranchMessage::WithdrawTarget(target.clone()))
+                .await;
+        }
+    }
+
+    /// Sends the messages that are due to branch writers and sources. A target is configured on its branch before any
+    /// watch delivers for it.
+    async fn send_due(&mut self) {
+        let branches = self.branches.iter().filter(|(_, slot)| !slot.retiring);
+        let branches = branches
+            .map(|(key, slot)| (key.clone(), slot.incarnation))
+            .collect();
+        let sources = self
+            .sources
+            .iter()
+            .map(|(key, slot)| (key.clone(), slot.incarnation))
+            .collect();
+        for due in self.placements.due(&branches, &sources) {
+            if self.notify(&due).await {
+                self.placements.done(&due);
+            }
+        }
+    }
+
+    async fn notify(&self, due: &Due) -> bool {
+        let Some(placement) = self.placements.get(&due.target) else {
+            return false;
+        };
+        let order = &placement.order;
+        let Some(branch) = self.branches.get(&order.branch) else {
+            return false;
+        };
+        if due.configure.is_some() {
+            let config = BranchMessage::ConfigureTarget(Box::new(order.config.clone()));
+            if branch.handle.notify(config).await.is_err() {
+                return false;
+            }
+        }
+        match (due.declare, self.sources.get(&order.source)) {
+            (Some(_), Some(source)) => {
+                let may_be_shared = order.appliers.is_some() && order.config.coordination.is_none();
+                let sweeps = order.config.prune == manifests::PruneMode::Always;
+                let declaration = TargetDeclaration {
+                    detection: may_be_shared.then(|| source::Detection::new(sweeps)),
+                    target: due.target.clone(),
+                    uid: order.uid.clone(),
+                    generation: order.generation,
+                    sink: Arc::clone(&branch.sink) as Arc<dyn source::Sink>,
+                    rules: order.rules.clone(),
+                    appliers: source::ApplierSettings {
+                        is_shared: order.config.coordination.is_some(),
+                        lookup: order.appliers.clone(),
+                    },
+                };
+                source.handle.declare(declaration).await.is_ok()
+            }
+            _ => true,
+        }
+    }
+
+    /// Handles an actor's exit, and restarts it unless it was asked to stop.
+    fn take_end(&mut self, ended: Result<(Id, ()), JoinError>) {
+        let (id, broke_down) = match ended {
+            Ok((id, ())) => (id, None),
+            Err(error) => (error.id(), Some(error)),
+        };
+        let Some(who) = self.who.remove(&id) else {
+            return;
+        };
+        if broke_down.is_some() {
+            tracing::error!(?who, "an actor crashed");
+        }
+        match who {
+            ActorKey::Branch(key) => self.branch_ended(key),
+            ActorKey::Source(key) => self.source_ended(key),
+        }
+    }
+
+    fn branch_ended(&mut self, key: GitBranchKey) {
+        let Some(slot) = self.branches.remove(&key) else {
+            return;
+        };
+        // An abandoned Git job must not run concurrently with the next writer's.
+        slot.calls.cancel();
+        self.publish_directory();
+        if !slot.retiring {
+            let (again, ran) = (
+                RestartKind::Branch(Box::new(slot.order)),
+                slot.started.elapsed(),
+            );
+            return self.start_later(ActorKey::Branch(key), again, ran);
+        }
+        self.restarts.forget(&ActorKey::Branch(key.clone()));
+        let successor = slot.successor;
+        if successor.as_ref().map(|order| &order.uid) != Some(&slot.order.uid) {
+            self.remove_store(&key, &slot.order.uid);
+        }
+        match successor {
+            Some(successor) => self.start_branch(successor),
+            None => self.lookups.keys.sign(&key, None),
+        }
+    }
+
+    fn source_ended(&mut self, key: KubeProviderKey) {
+        // A source that was replaced or dropped is not in the map under its own incarnation any more.
+        let ended = self
+            .sources
+            .get(&key)
+            .is_some_and(|slot| !slot.view.is_live());
+        if !ended {
+            return;
+        }
+        if let Some(slot) = self.sources.remove(&key) {
+            self.publish_directory();
+            let (again, ran) = (
+                RestartKind::Source(Box::new(slot.order)),
+                slot.started.elapsed(),
+            );
+            self.start_later(ActorKey::Source(key), again, ran);
+        }
+    }
+
+    fn start_later(&mut self, who: ActorKey, what: RestartKind, ran: Duration) {
+        self.restarts.later(who, what, ran, Instant::now());
+    }
+
+    /// A crashed actor is requested again as soon as it leaves the directory; that must not shorten its backoff.
+    fn start_unless_waiting(&mut self, who: &ActorKey, what: RestartKind) {
+        if let Some(what) = self.restarts.replace(who, what) {
+            self.start(what);
+        }
+    }
+
+    fn restart_due(&mut self) {
+        for what in self.restarts.due(Instant::now()) {
+            self.start(what);
+        }
+    }
+
+    fn start(&mut self, what: RestartKind) {
+        match what {
+            RestartKind::Branch(order) => self.start_branch(*order),
+            RestartKind::Source(order) => self.start_source(*order),
+        }
+    }
+
+    fn new_incarnation(&mut self) -> Incarnation {
+        self.next_incarnation += 1;
+        self.next_incarnation
+    }
+}
+
+async fn wait_for(at: Option<Instant>) {
+    match at {
+        Some(at) => tokio::time::sleep_until(at).await,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,102 @@
+//! The supervisor's published state: the running actors, and each target's served kinds and encryption keys.
+
+use std::sync::Arc;
+
+use model::GitBranchKey;
+use status_store::{BranchEntry, Directory, SourceEntry};
+
+use super::Supervisor;
+use crate::catalogs::Cluster;
+use crate::mirrors::{Mirror, Mirrors};
+
+impl Supervisor {
+    /// Keeps `mirrors` up to date once the supervisor runs.
+    pub fn publish_mirrors_to(&mut self, mirrors: Mirrors) {
+        self.lookups.mirrors = mirrors;
+    }
+
+    fn publish_mirrors(&self, settings: &Arc<source::Settings>) {
+        let before = self.lookups.mirrors.now();
+        let mirrors = self.placements.iter().filter_map(|(target, placement)| {
+            let order = &placement.order;
+            let branch = self.branches.get(&order.branch)?;
+            let source = self.sources.get(&order.source)?;
+            let stamp = [order.generation, branch.incarnation, source.incarnation];
+            let unchanged = before.get(target).filter(|mirror| mirror.stamp == stamp);
+            let mirror = unchanged.cloned().unwrap_or_else(|| {
+                let encryption = order.encryption.as_ref();
+                Arc::new(Mirror {
+                    config: order.config.clone(),
+                    grant: order.grant.clone(),
+                    appliers: order.appliers.clone(),
+                    encryption: encryption.map(|keys| Arc::clone(&keys.encryption)),
+                    branch: Arc::clone(&branch.inspection),
+                    source: source.view.clone(),
+                    types: source.catalog.clone(),
+                    catalogs: Arc::new(self.lookups.catalogs.clone()),
+                    connection: source.order.connection.clone(),
+                    settings: Arc::clone(settings),
+                    stamp,
+                })
+            });
+            Some((target.clone(), mirror))
+        });
+        self.lookups.mirrors.set(mirrors.collect());
+    }
+
+    pub(super) fn publish_directory(&self) {
+        let branches = self.branches.iter().map(|(key, slot)| {
+            let entry = BranchEntry {
+                uid: slot.order.uid.clone(),
+                created_at: slot.order.created_at,
+                provider: slot.order.provider.clone(),
+                repository: slot.order.identity.repository.clone(),
+                branch: slot.order.identity.branch.clone(),
+                view: slot.view.clone(),
+            };
+            (key.clone(), entry)
+        });
+        let sources = self.sources.iter().map(|(key, slot)| {
+            (
+                key.clone(),
+                SourceEntry {
+                    view: slot.view.clone(),
+                },
+            )
+        });
+        self.directory.set(Directory {
+            branches: branches.collect(),
+            sources: sources.collect(),
+        });
+        self.publish_targets();
+    }
+
+    pub(super) fn publish_targets(&self) {
+        let settings = Arc::new(self.settings.source.clone());
+        let clusters = self.placements.iter().filter_map(|(target, placement)| {
+            let source = self.sources.get(&placement.order.source)?;
+            let cluster = Cluster {
+                catalog: source.catalog.clone(),
+                connection: source.order.connection.clone(),
+                settings: Arc::clone(&settings),
+                appliers: (placement.order.appliers.clone())
+                    .filter(|_| placement.order.config.coordination.is_some()),
+            };
+            Some((target.clone(), cluster))
+        });
+        self.lookups.catalogs.set(clusters.collect());
+        self.publish_mirrors(&settings);
+        let orders = self.placements.iter().map(|(target, placement)| {
+            let encryption = placement.order.encryption.as_ref();
+            let keys = encryption.map(|encryption| Arc::clone(&encryption.encryption));
+            ((placement.order.branch.clone(), target.clone()), keys)
+        });
+        let publishes = |branch: &GitBranchKey| {
+            self.branches.get(branch).is_some_and(|slot| {
+                let view = slot.view.now();
+                view.window.is_some() || view.queued > 0 || !view.pending.is_empty()
+            })
+        };
+        self.lookups.keys.set(orders, publishes);
+    }
+}

@@ -1,0 +1,30 @@
+//! Starts, stops and supervises the actors.
+//!
+//! One [`Supervisor`] owns all branch writers and sources, and records the source and branch of each target. Reconcilers
+//! declare the desired state through a [`SupervisorHandle`], idempotently and in any order. The supervisor applies it, restarts
+//! crashed actors and publishes the running ones in the `Directory`. It makes no permission decisions and knows neither
+//! Git nor Kubernetes objects.
+//!
+//! [`order`] defines the requests, `placement` assigns targets to actors, `restarts` schedules restarts, `event_loop`
+//! is the main loop, `workers` starts actors, `stores` manages the branch writers' files on disk, and `term`
+//! chooses their directory.
+
+mod catalogs;
+mod event_loop;
+mod keyring;
+mod mirrors;
+pub mod order;
+mod placement;
+mod restarts;
+mod sink;
+mod stores;
+mod term;
+mod workers;
+
+pub use event_loop::{Settings, Supervisor};
+pub use mirrors::{Mirror, Mirrors};
+pub use order::{
+    BranchOrder, BranchSigning, BranchWriter, MirrorOrder, RemoteFactory, SigningSource,
+    SourceOrder, SupervisorGone, SupervisorHandle, TargetEncryption,
+};
+pub use stores::discard_journals;

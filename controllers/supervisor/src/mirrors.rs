@@ -1,0 +1,52 @@
+//! Read-only access to each target for previews. Nothing here can send a message to an actor.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use manifests::Encryption;
+use model::TargetKey;
+use source::{Connection, TypeCatalogView};
+use status_store::{Reader, SourceView};
+use writer::TargetConfig;
+use writer::cycle::{Catalogs, Inspection};
+
+/// The targets whose branch writer and source both run. Cloning is cheap, and clones share their content.
+#[derive(Clone, Default)]
+pub struct Mirrors(Arc<ArcSwap<BTreeMap<TargetKey, Arc<Mirror>>>>);
+
+/// One target, between its source and its branch.
+pub struct Mirror {
+    pub config: TargetConfig,
+    /// What its source's grants let it mirror.
+    pub grant: source::SourceScope,
+    /// Tells what the appliers of its objects have to do with the folder.
+    pub appliers: Option<source::ApplierLookup>,
+    /// Encryption settings for its sensitive objects.
+    pub encryption: Option<Arc<Encryption>>,
+    /// The state published by its branch's Git job.
+    pub branch: Arc<Inspection>,
+    /// The state published by its source.
+    pub source: Reader<SourceView>,
+    /// The types that its cluster serves.
+    pub types: Reader<TypeCatalogView>,
+    /// The same types and their defaults, as writes are planned with them.
+    pub catalogs: Arc<dyn Catalogs>,
+    /// The connection to its cluster.
+    pub connection: Connection,
+    /// The settings for that connection.
+    pub settings: Arc<source::Settings>,
+    /// The generation of its order and the incarnations of its branch writer and source.
+    pub(crate) stamp: [u64; 3],
+}
+
+impl Mirrors {
+    /// Returns the targets as they are now.
+    pub fn now(&self) -> Arc<BTreeMap<TargetKey, Arc<Mirror>>> {
+        self.0.load_full()
+    }
+
+    pub(crate) fn set(&self, mirrors: BTreeMap<TargetKey, Arc<Mirror>>) {
+        self.0.store(Arc::new(mirrors));
+    }
+}

@@ -1,0 +1,239 @@
+//! Running actors and their construction.
+
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use source::{SourceHandle, TypeCatalogView};
+use status_store::{BranchView, Publisher, Reader, SourceView};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use writer::cycle::{GitContext, Inspection};
+use writer::journal::{FileStore, Journal, JournalKey, Owner, SharedJournals};
+use writer::shell::Dependencies;
+use writer::{BranchActor, BranchHandle, HostLimiter};
+
+use crate::catalogs::CatalogsByTarget;
+use crate::event_loop::Settings;
+use crate::keyring::Keys;
+use crate::mirrors::Mirrors;
+use crate::order::{BranchOrder, SourceOrder};
+use crate::placement::Incarnation;
+use crate::sink::BranchSink;
+use crate::stores;
+use crate::term::{Term, TermError};
+
+/// Journal write timeout in milliseconds, after which changes are accepted without the journal.
+const DISK_TIMEOUT: model::Millis = 30_000;
+
+/// Maximum number of concurrent branch writer sessions with one Git host.
+const MAX_SESSIONS_PER_HOST: usize = 16;
+
+/// State shared by all branch writers: per-target lookups and the host limiter.
+#[derive(Clone)]
+pub(crate) struct Lookups {
+    pub(crate) catalogs: CatalogsByTarget,
+    pub(crate) keys: Keys,
+    pub(crate) fence: Option<Arc<dyn writer::cycle::Fence>>,
+    /// `None` keeps the journals in the data directory.
+    pub(crate) shared_journals: Option<SharedJournals>,
+    pub(crate) mirrors: Mirrors,
+    pub(crate) host_limiter: Arc<HostLimiter>,
+    term: Arc<OnceLock<Term>>,
+}
+
+impl Lookups {
+    /// Returns this process's term, which begins on first use. A standby gets no orders, so it never begins one.
+    pub(crate) fn term(&self, data_dir: &Path) -> Result<&Term, TermError> {
+        if let Some(term) = self.term.get() {
+            return Ok(term);
+        }
+        let term = match &self.fence {
+            Some(fence) => Term::begin(data_dir, fence.as_ref())?,
+            None => Term::newest(data_dir)?,
+        };
+        Ok(self.term.get_or_init(|| term))
+    }
+}
+
+impl Default for Lookups {
+    fn default() -> Self {
+        Self {
+            catalogs: CatalogsByTarget::default(),
+            keys: Keys::default(),
+            fence: None,
+            shared_journals: None,
+            mirrors: Mirrors::default(),
+            host_limiter: Arc::new(HostLimiter::new(
+                MAX_SESSIONS_PER_HOST,
+                writer::host_limiter::LONGEST,
+            )),
+            term: Arc::default(),
+        }
+    }
+}
+
+/// A branch writer that runs.
+pub(crate) struct BranchSlot {
+    pub(crate) order: BranchOrder,
+    pub(crate) incarnation: Incarnation,
+    pub(crate) handle: BranchHandle,
+    /// The same sink for the writer's lifetime, so that sources can recognise the destination.
+    pub(crate) sink: Arc<BranchSink>,
+    pub(crate) view: Reader<BranchView>,
+    pub(crate) inspection: Arc<Inspection>,
+    pub(crate) cancel: CancellationToken,
+    /// Aborts Git sessions immediately, unlike `cancel`.
+    pub(crate) calls: CancellationToken,
+    pub(crate) started: Instant,
+    pub(crate) retiring: bool,
+    /// Key for sensitive content in the journal.
+    pub(crate) journal_key: Publisher<Option<JournalKey>>,
+    /// The order to start once this writer has drained.
+    pub(crate) successor: Option<BranchOrder>,
+}
+
+/// A source that runs.
+pub(crate) struct SourceSlot {
+    pub(crate) order: SourceOrder,
+    pub(crate) incarnation: Incarnation,
+    pub(crate) handle: SourceHandle,
+    pub(crate) view: Reader<SourceView>,
+    pub(crate) catalog: Reader<TypeCatalogView>,
+    pub(crate) cancel: CancellationToken,
+    pub(crate) started: Instant,
+}
+
+/// Creates a branch writer and returns the actor for the supervisor to run. `calls` aborts its Git sessions.
+pub(crate) fn enlist_branch(
+    order: &BranchOrder,
+    incarnation: Incarnation,
+    settings: &Settings,
+    lookups: &Lookups,
+    calls: CancellationToken,
+) -> Result<(BranchActor, BranchSlot), String> {
+    let term = lookups
+        .term(&settings.data_dir)
+        .map_err(|error| error.to_string())?;
+    let store = stores::of(&term.directory, &order.uid);
+    let git_context = git_context(order, &store, lookups, &calls)?;
+    let inspection = Arc::new(Inspection::default());
+    let git_context = git_context.inspected_by(Arc::clone(&inspection));
+    let spare = {
+        let inspection = Arc::clone(&inspection);
+        let (order, lookups, calls) = (order.clone(), lookups.clone(), calls.clone());
+        move || {
+            let spare = git_context_or_log(&order, &store, &lookups, &calls)?;
+            Some(spare.inspected_by(Arc::clone(&inspection)))
+        }
+    };
+    let journal_key = Publisher::new(order.journal_key.clone());
+    let around = Dependencies {
+        clock: Arc::clone(&settings.clock),
+        occurrences: settings.occurrences.clone(),
+        metrics: settings
+            .branch_metrics
+            .of(&order.identity.key, &order.provider),
+        recorder: settings.recorder.clone(),
+        journal: Some(journal(order, term, lookups, journal_key.reader())),
+        disk_timeout: DISK_TIMEOUT,
+        sensitivity: settings.source.sensitivity.clone(),
+        host_limiter: Arc::clone(&lookups.host_limiter),
+        spare: Box::new(spare),
+    };
+    let (actor, handle, view) = BranchActor::new(
+        order.identity.clone(),
+        settings.branch.clone(),
+        order.committer.clone(),
+        git_context,
+        around,
+    );
+    let sink = Arc::new(BranchSink(handle.clone(), view.clone()));
+    let slot = BranchSlot {
+        order: order.clone(),
+        incarnation,
+        handle,
+        sink,
+        view,
+        inspection,
+        cancel: CancellationToken::new(),
+        calls,
+        started: Instant::now(),
+        retiring: false,
+        journal_key,
+        successor: None,
+    };
+    Ok((actor, slot))
+}
+
+fn journal(
+    order: &BranchOrder,
+    term: &Term,
+    lookups: &Lookups,
+    key: Reader<Option<JournalKey>>,
+) -> Journal {
+    let owner = Owner {
+        uid: order.uid.clone(),
+        provider_uid: order.provider_uid.clone(),
+        repository: order.identity.repository.clone(),
+        branch: order.identity.branch.clone(),
+    };
+    let store = match &lookups.shared_journals {
+        Some(journals) => journals.open(&order.uid),
+        None => Box::new(FileStore::new(&stores::journal_of(
+            &term.directory,
+            &order.uid,
+        ))),
+    };
+    Journal::new(owner, key, store)
+}
+
+fn git_context(
+    order: &BranchOrder,
+    store: &Path,
+    lookups: &Lookups,
+    calls: &CancellationToken,
+) -> Result<GitContext, String> {
+    let remote = (order.remote)(calls.clone())?;
+    let mut context = GitContext::new(
+        order.identity.clone(),
+        remote,
+        Arc::new(lookups.catalogs.clone()),
+        Arc::new(lookups.keys.on(&order.identity.key)),
+        store,
+    );
+    if let Some(fence) = &lookups.fence {
+        context.use_fence(Arc::clone(fence));
+    }
+    Ok(context)
+}
+
+fn git_context_or_log(
+    order: &BranchOrder,
+    store: &Path,
+    lookups: &Lookups,
+    calls: &CancellationToken,
+) -> Option<GitContext> {
+    git_context(order, store, lookups, calls)
+        .inspect_err(|error| tracing::error!(branch = %order.identity.key, "cannot reach the remote: {error}"))
+        .ok()
+}
+
+/// Prepares a source and everything that it is run with.
+pub(crate) fn enlist_source(
+    order: &SourceOrder,
+    incarnation: Incarnation,
+) -> (SourceSlot, source::Publishers, source::Inbox) {
+    let (handle, inbox) = source::channel();
+    let view = Publisher::new(SourceView::default());
+    let catalog = Publisher::new(TypeCatalogView::default());
+    let slot = SourceSlot {
+        order: order.clone(),
+        incarnation,
+        handle,
+        view: view.reader(),
+        catalog: catalog.reader(),
+        cancel: CancellationToken::new(),
+        started: Instant::now(),
+    };
+    (slot, source::Publishers { view, catalog }, inbox)
+}

@@ -1,0 +1,558 @@
+//! Our renderer says what kustomize's own library says.
+#![allow(
+    clippy::print_stdout,
+    reason = "a test prints what it counted, and the seed"
+)]
+
+use anyhow::{Result, anyhow, bail};
+use differential::kustomize::archive::{self, Files};
+use differential::kustomize::cases::{Case, Mark, cases};
+use differential::kustomize::effort::Effort;
+use differential::kustomize::folders::{ROOT, repository};
+use differential::kustomize::generated::{Generated, generated, value};
+use differential::kustomize::live::Live;
+use differential::kustomize::mutation::{Mutation, changed, mutations};
+use differential::kustomize::oracle::{Answer, Oracle, Version};
+use differential::kustomize::patched::patched;
+use differential::kustomize::removed::{Outcome, Removal, removals};
+use differential::kustomize::tally::{Accepted, Tally, are_equal};
+use differential::kustomize::{matrix, ours};
+use manifests::kustomize::generator::edit::{env_with_value, literal_with_value};
+use manifests::kustomize::generator::{GeneratorOptions, generate};
+use manifests::kustomize::node::{Content, Node, Supplier};
+use serde_json::Value;
+
+/// Patches that kustomize merges into something that nobody means.
+const PATCHES_REFUSED: [&str; 3] = [
+    "kustomize does not support the directive",
+    "lacks the merge key `",
+    "clears the annotations",
+];
+/// Inputs of generators that kustomize reads into what no API server takes, or that it may lose.
+const GENERATORS_REFUSED: [&str; 3] = [
+    "cannot be a key of a ConfigMap",
+    "begins with a tab",
+    "contains a control character",
+];
+
+#[test]
+fn folders_written_by_hand_build_to_what_they_say() -> Result<()> {
+    let cases = cases()?;
+    let folders = || cases.iter().map(|case| (&case.files, case.folder.as_str()));
+    let followed = Oracle::start(Version::Followed)?.build(folders())?;
+    let older = Oracle::start(Version::Older)?.build(folders())?;
+    let mut wrong = Vec::new();
+    for ((case, theirs), older) in cases.iter().zip(followed).zip(older) {
+        let is_skewed = theirs.as_ref().ok() != older.as_ref().ok();
+        let ours = ours::objects(&case.files, &case.folder);
+        let found = match (&ours, &theirs) {
+            (Ok(ours), Ok(theirs)) if are_equal(ours, theirs) => Some(Mark::Equal),
+            (Err(_), Err(_)) => Some(Mark::Fails),
+            (Err(_), Ok(_)) => Some(Mark::Refused),
+            (Ok(_), _) => None,
+        };
+        if found != Some(case.mark) || is_skewed != case.is_skewed {
+            wrong.push(format!(
+                "{}: {:?}, skew {is_skewed}\n  ours: {ours:?}\n  theirs: {theirs:?}",
+                case.title, found
+            ));
+        }
+    }
+    assert!(
+        wrong.is_empty(),
+        "{} of {}:\n{}",
+        wrong.len(),
+        cases.len(),
+        wrong.join("\n")
+    );
+    Ok(())
+}
+
+#[test]
+fn it_is_known_what_builds_only_without_restrictions() -> Result<()> {
+    let cases: Vec<Case> = cases()?
+        .into_iter()
+        .filter(|case| case.mark == Mark::Equal)
+        .collect();
+    let folders = cases.iter().map(|case| (&case.files, case.folder.as_str()));
+    let answers = Oracle::start(Version::Followed)?.build_restricted(folders)?;
+    let mut refused = 0;
+    for (case, theirs) in cases.iter().zip(answers) {
+        let ours = ours::is_restricted(&case.files, &case.folder);
+        assert_eq!(ours, Ok(theirs.is_ok()), "{}: {theirs:?}", case.title);
+        refused += usize::from(theirs.is_err());
+    }
+    assert!(refused >= 3, "few folders read files outside of them");
+    Ok(())
+}
+
+#[test]
+fn every_combination_builds_to_the_same() -> Result<()> {
+    for (what, folders, refused) in [
+        ("namespaces", matrix::namespaces(), [].as_slice()),
+        ("images", matrix::images(), &[]),
+        ("labels", matrix::labels(), &[]),
+        ("scalars", matrix::scalars(), &["drops a key \"<<\""]),
+        ("merged lists", matrix::merged_lists()?, &[]),
+    ] {
+        let effort = Effort::from_environment()?;
+        compare(what, &folders, ".", effort, Accepted::Exactly(refused))?;
+    }
+    Ok(())
+}
+
+#[test]
+fn made_up_repositories_build_to_the_same() -> Result<()> {
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let repositories: Vec<Files> = (0..effort.cases).map(|_| repository(&mut rng)).collect();
+    let accepted = Accepted::Among(&PATCHES_REFUSED);
+    let answers = compare("repositories", &repositories, ROOT, effort, accepted)?;
+    let roots = repositories.iter().map(|files| (files, ROOT));
+    let older = Oracle::start(Version::Older)?.build(roots)?;
+    for ((files, ours), older) in repositories.iter().zip(answers).zip(older) {
+        // What we build, the older kustomize builds to the same.
+        let is_same = match (&ours, &older) {
+            (Ok(ours), Ok(older)) => are_equal(ours, older),
+            // It crashes on a patch that follows a delete in one file.
+            (Ok(_), Err(error)) => error.contains("the library gave up"),
+            (Err(_), _) => true,
+        };
+        assert!(is_same, "{}\nolder: {older:?}", archive::text(files));
+    }
+    Ok(())
+}
+
+#[test]
+fn another_input_changes_exactly_what_it_supplies() -> Result<()> {
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let mut changes = Vec::new();
+    for _ in 0..effort.cases {
+        let files = repository(&mut rng);
+        let Ok(render) = ours::render(&files, ROOT) else {
+            continue;
+        };
+        let mutations = mutations(&files, &render);
+        for _ in 0..2 {
+            let mutation = rng.pick(&mutations).cloned();
+            changes.extend(mutation.map(|mutation| Change {
+                folder: ROOT.to_owned(),
+                before: files.clone(),
+                mutation,
+            }));
+        }
+    }
+    assert!(changes.len() > effort.cases / 2, "few inputs were changed");
+    println!("seed {}", effort.seed);
+    assert_exact(&changes)
+}
+
+#[test]
+fn every_input_of_a_folder_written_by_hand_changes_exactly_what_it_supplies() -> Result<()> {
+    let mut changes = Vec::new();
+    for case in cases()? {
+        // Another label may be selected by another patch.
+        let selects = archive::text(&case.files).contains("Selector: \"");
+        if case.mark != Mark::Equal || selects {
+            continue;
+        }
+        let Ok(render) = ours::render(&case.files, &case.folder) else {
+            bail!("{} is not rendered", case.title);
+        };
+        let mutations = mutations(&case.files, &render);
+        changes.extend(mutations.into_iter().map(|mutation| Change {
+            folder: case.folder.clone(),
+            before: case.files.clone(),
+            mutation,
+        }));
+    }
+    assert_exact(&changes)
+}
+
+#[test]
+fn a_folder_builds_to_what_its_objects_became_or_stays() -> Result<()> {
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let mut lives = Vec::new();
+    let mut outcomes = Vec::new();
+    for _ in 0..effort.cases {
+        let files = repository(&mut rng);
+        let Ok(render) = ours::render(&files, ROOT) else {
+            continue;
+        };
+        for _ in 0..4 {
+            let Some(live) = Live::new(&files, &render, &mut rng, ROOT) else {
+                continue;
+            };
+            match live.follow(ROOT) {
+                Ok(outcome) => outcomes.push(outcome),
+                Err(error) => bail!("{error}\n{}", archive::text(&live.files)),
+            }
+            lives.push(live);
+        }
+    }
+    let folders = outcomes.iter().map(|it| (&it.files, ROOT));
+    let answers = Oracle::start(Version::Followed)?.build(folders)?;
+    let mut wrong = Vec::new();
+    for ((live, outcome), built) in lives.iter().zip(&outcomes).zip(answers) {
+        let renders = [&live.files, &outcome.files].map(|files| ours::render(files, ROOT));
+        let is_right = match (&built, &renders) {
+            (Ok(built), [Ok(before), Ok(after)]) => {
+                let bare = |objects| ours::without_hashes(objects, &[before, after]);
+                let exact: Vec<Value> = after.objects.iter().map(|it| it.node.to_value()).collect();
+                are_equal(&exact, built) && are_equal(&bare(&outcome.expected), &bare(built))
+            }
+            _ => false,
+        };
+        let is_idle = outcome.landed > 0 || outcome.files == live.files;
+        if !is_right || !is_idle {
+            wrong.push(format!(
+                "{}\nbecame\n{}\nwishes: {:?}\nrefused: {:?}\nbuilt: {built:?}",
+                archive::text(&live.files),
+                archive::text(&outcome.files),
+                live.desired_changes,
+                outcome.refused
+            ));
+        }
+    }
+    wrong.sort_by_key(String::len);
+    assert!(
+        wrong.is_empty(),
+        "{} of {}, seed {}; the shortest:\n{}",
+        wrong.len(),
+        lives.len(),
+        effort.seed,
+        wrong[0]
+    );
+    let landed: usize = outcomes.iter().map(|outcome| outcome.landed).sum();
+    let refused: usize = outcomes.iter().map(|outcome| outcome.refused.len()).sum();
+    println!(
+        "seed {}: {landed} objects landed, {refused} refused",
+        effort.seed
+    );
+    assert!(landed * 4 > refused, "few changes land");
+    Ok(())
+}
+
+/// The planner sees a remote file where kustomize reads a local one.
+#[test]
+fn no_edit_changes_an_object_that_is_not_rendered() -> Result<()> {
+    const LOCAL: &str = "- 0.yaml\n";
+    const REMOTE: &str = "- https://example.com/0.yaml\n";
+    let swapped = |files: &Files, path: &str, from: &str, to: &str| {
+        let mut files = files.clone();
+        let text = String::from_utf8_lossy(&files[path]).replace(from, to);
+        files.insert(path.to_owned(), text.into_bytes());
+        files
+    };
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let mut played = Vec::new();
+    for _ in 0..effort.cases {
+        let files = repository(&mut rng);
+        let folder = rng.one(&[ROOT, "base1"]);
+        let (path, file) = (
+            format!("{folder}/kustomization.yaml"),
+            format!("{folder}/0.yaml"),
+        );
+        let (Ok(whole), true) = (ours::render(&files, ROOT), files.contains_key(&file)) else {
+            continue;
+        };
+        let open = swapped(&files, &path, LOCAL, REMOTE);
+        let Ok(render) = ours::render_open(&open, ROOT) else {
+            continue;
+        };
+        for _ in 0..6 {
+            let Some(live) = Live::new(&open, &render, &mut rng, ROOT) else {
+                continue;
+            };
+            let outcome = live.follow(ROOT).map_err(|error| anyhow!(error))?;
+            if outcome.files != open {
+                played.push((
+                    files.clone(),
+                    whole.clone(),
+                    file.clone(),
+                    swapped(&outcome.files, &path, REMOTE, LOCAL),
+                ));
+            }
+        }
+    }
+    let mut oracle = Oracle::start(Version::Followed)?;
+    let before = oracle.build(played.iter().map(|it| (&it.0, ROOT)))?;
+    let after = oracle.build(played.iter().map(|it| (&it.3, ROOT)))?;
+    for ((files, whole, file, edited), (before, after)) in
+        played.iter().zip(before.into_iter().zip(after))
+    {
+        let told = format!(
+            "seed {}, {file} is hidden in\n{}\nwhich became\n{}",
+            effort.seed,
+            archive::text(files),
+            archive::text(edited)
+        );
+        let (Ok(before), Ok(after), Ok(now)) = (before, &after, ours::render(edited, ROOT)) else {
+            bail!("{after:?}\n{told}");
+        };
+        assert_eq!(before.len(), after.len(), "{told}");
+        // References to a hashed ConfigMap follow its name, as they should.
+        let [before, after] =
+            [&before, after].map(|objects| ours::without_hashes(objects, &[whole, &now]));
+        for (at, object) in whole.objects.iter().enumerate() {
+            if whole
+                .source(object)
+                .is_some_and(|path| path.as_str() == file)
+            {
+                assert_eq!(before[at], after[at], "{told}");
+            }
+        }
+    }
+    println!(
+        "seed {}: {} edits landed in open builds",
+        effort.seed,
+        played.len()
+    );
+    assert!(played.len() * 20 > effort.cases, "few edits land");
+    Ok(())
+}
+
+#[test]
+fn an_object_leaves_a_folder_and_comes_back_and_nothing_else_moves() -> Result<()> {
+    let mut played = Vec::new();
+    for removal in removals()? {
+        match removal.play() {
+            Ok(Ok(outcome)) => played.push((removal, outcome)),
+            Ok(Err(refusal)) => bail!("{}: {refusal}", removal.title),
+            Err(error) => bail!("{}: {error:#}", removal.title),
+        }
+    }
+    assert_removed(Version::Followed, &played)?;
+    assert_removed(Version::Older, &played)
+}
+
+#[test]
+fn an_object_of_a_made_up_folder_leaves_it_and_comes_back() -> Result<()> {
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let mut played = Vec::new();
+    let (mut moved, mut refused) = (0, 0);
+    for _ in 0..effort.cases {
+        let files = repository(&mut rng);
+        let Ok(render) = ours::render(&files, ROOT) else {
+            continue;
+        };
+        let Some(removal) = Removal::pick(&files, ROOT, &render, &mut rng) else {
+            continue;
+        };
+        let outcome = match removal.play() {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(_)) => {
+                refused += 1;
+                continue;
+            }
+            Err(error) => bail!("{}: {error:#}\n{}", removal.title, archive::text(&files)),
+        };
+        let mut others = render.objects;
+        others.remove(outcome.at);
+        let others: Vec<Value> = others.iter().map(|it| it.node.to_value()).collect();
+        match ours::objects(&outcome.without, ROOT) {
+            Ok(without) if are_equal(&others, &without) => played.push((removal, outcome)),
+            // What refers to the object is written otherwise without it.
+            Ok(_) => moved += 1,
+            Err(error) => bail!("{error}\n{}", archive::text(&outcome.without)),
+        }
+    }
+    assert_removed(Version::Followed, &played)?;
+    let landed = played.len();
+    println!(
+        "seed {}: {landed} objects left, {refused} stayed, {moved} would move others",
+        effort.seed
+    );
+    assert!(landed > 2 * (refused + moved), "few objects leave");
+    Ok(())
+}
+
+/// Lets kustomize's library build folders before, without an object and with it again.
+fn assert_removed(version: Version, played: &[(Removal, Outcome)]) -> Result<()> {
+    let mut oracle = Oracle::start(version)?;
+    let mut build = |files: &dyn Fn(&(Removal, Outcome)) -> Files| -> Result<Vec<Vec<Value>>> {
+        let folders: Vec<Files> = played.iter().map(files).collect();
+        let roots = played.iter().map(|(removal, _)| removal.folder.as_str());
+        let answers = oracle.build(folders.iter().zip(roots))?.into_iter();
+        let answers = answers.zip(&folders);
+        answers
+            .map(|(answer, files)| {
+                answer.map_err(|error| anyhow!("{error}\n{}", archive::text(files)))
+            })
+            .collect()
+    };
+    let before = build(&|(removal, _)| removal.files.clone())?;
+    let without = build(&|(_, outcome)| outcome.without.clone())?;
+    let back = build(&|(removal, outcome)| {
+        let back = outcome.back.as_ref();
+        back.unwrap_or(&removal.files).clone()
+    })?;
+    for (at, (removal, outcome)) in played.iter().enumerate() {
+        let mut others = before[at].clone();
+        others.remove(outcome.at);
+        let text = archive::text(&outcome.without);
+        assert!(
+            are_equal(&others, &without[at]),
+            "{}\n{text}",
+            removal.title
+        );
+        assert_eq!(back[at].len(), before[at].len(), "{}", removal.title);
+        if let (Some(back), false) = (&outcome.back, outcome.has_orphans) {
+            let (was, is) = (archive::text(&removal.files), archive::text(back));
+            assert_eq!(is, was, "{}: it is not as before", removal.title);
+        }
+    }
+    Ok(())
+}
+
+/// A change of one input of a folder.
+struct Change {
+    folder: String,
+    before: Files,
+    mutation: Mutation,
+}
+
+/// Lets kustomize's library build before and after each change, and compares what differs with what is supplied.
+fn assert_exact(changes: &[Change]) -> Result<()> {
+    let mut oracle = Oracle::start(Version::Followed)?;
+    let before = oracle.build(changes.iter().map(|it| (&it.before, it.folder.as_str())))?;
+    let after = oracle.build(
+        changes
+            .iter()
+            .map(|it| (&it.mutation.files, it.folder.as_str())),
+    )?;
+    let mut wrong = Vec::new();
+    for (change, (before, after)) in changes.iter().zip(before.into_iter().zip(after)) {
+        let mutation = &change.mutation;
+        let found = match (before, after) {
+            (Ok(before), Ok(after)) => Ok(&changed(&before, &after) - &mutation.hashed),
+            (Err(error), _) | (_, Err(error)) => Err(error),
+        };
+        if found.as_ref() != Ok(&mutation.supplied) {
+            wrong.push(format!(
+                "{}\n{}\nsupplied: {:?}\nchanged: {found:?}",
+                mutation.title,
+                archive::text(&mutation.files),
+                mutation.supplied
+            ));
+        }
+    }
+    wrong.sort_by_key(String::len);
+    println!("{} inputs changed", changes.len());
+    assert!(
+        wrong.is_empty(),
+        "{} are wrong:\n{}",
+        wrong.len(),
+        wrong.join("\n\n")
+    );
+    Ok(())
+}
+
+#[test]
+fn a_patch_is_merged_as_kustomize_merges_it() -> Result<()> {
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let made = (0..effort.cases).map(|_| patched(&mut rng).folder());
+    let folders: Vec<Files> = made.collect();
+    let accepted = Accepted::Among(&PATCHES_REFUSED);
+    compare("merges", &folders, ".", effort, accepted).map(|_| ())
+}
+
+#[test]
+fn a_generator_generates_what_kustomize_generates() -> Result<()> {
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let made = (0..effort.cases).map(|_| generated(&mut rng).folder());
+    let folders: Vec<Files> = made.collect();
+    let accepted = Accepted::Among(&GENERATORS_REFUSED);
+    compare("generators", &folders, ".", effort, accepted).map(|_| ())
+}
+
+#[test]
+fn a_value_that_is_written_into_an_input_is_what_kustomize_reads() -> Result<()> {
+    let effort = Effort::from_environment()?;
+    let mut rng = effort.rng();
+    let mut folders = Vec::new();
+    let mut wanted = Vec::new();
+    let mut declined = 0;
+    for _ in 0..effort.cases {
+        let mut case = generated(&mut rng);
+        case.files.clear();
+        let Ok(node) = generate(&case.entry(), &GeneratorOptions::default()) else {
+            continue;
+        };
+        let mut expected = node.to_value();
+        let data = node.get("data").and_then(|data| match &data.content {
+            Content::Mapping(fields) => Some(fields),
+            Content::Scalar(_) | Content::Sequence(_) => None,
+        });
+        let leaves: Vec<(&String, &Node)> = data.into_iter().flatten().collect();
+        let Some((key, leaf)) = rng.pick(&leaves) else {
+            continue;
+        };
+        let value = value(&mut rng);
+        expected["data"][key.as_str()] = value.as_str().into();
+        if rewrite(&mut case, &leaf.supplier, &value)? {
+            folders.push(case.folder());
+            wanted.push(expected);
+        } else {
+            declined += 1;
+        }
+    }
+    let mut tally = Tally::default();
+    let roots = folders.iter().map(|files| (files, "."));
+    let answers = Oracle::start(Version::Followed)?.build(roots)?;
+    for (index, theirs) in answers.into_iter().enumerate() {
+        tally.compare(&folders[index], Ok(vec![wanted[index].clone()]), theirs);
+    }
+    println!("{declined} values were declined");
+    tally.assert_equal("inverses", effort, Accepted::Among(&[]));
+    Ok(())
+}
+
+/// Writes a value into the input that supplied another one, where it can say it.
+fn rewrite(case: &mut Generated, supplier: &Supplier, value: &str) -> Result<bool> {
+    match supplier {
+        Supplier::Literal(site) => {
+            let literal = &mut case.literals[usize::try_from(site.at)?];
+            let written = literal_with_value(literal, value);
+            Ok(written.map(|written| *literal = written).is_some())
+        }
+        Supplier::EnvLine(site) => {
+            let content = &mut case.envs[usize::try_from(site.file.0)? - 1];
+            let written = env_with_value(content, site.at, value);
+            Ok(written.map(|written| *content = written).is_some())
+        }
+        other => bail!("a literal or a line was asked for, not {other:?}"),
+    }
+}
+
+/// Holds what we make of folders against what the library makes of them, and returns ours.
+fn compare(
+    what: &str,
+    folders: &[Files],
+    root: &str,
+    effort: Effort,
+    accepted: Accepted,
+) -> Result<Vec<Answer>> {
+    let mut oracle = Oracle::start(Version::Followed)?;
+    let theirs = oracle.build(folders.iter().map(|files| (files, root)))?;
+    let ours: Vec<Answer> = folders
+        .iter()
+        .map(|files| ours::objects(files, root))
+        .collect();
+    let mut tally = Tally::default();
+    for (index, theirs) in theirs.into_iter().enumerate() {
+        tally.compare(&folders[index], ours[index].clone(), theirs);
+    }
+    tally.shrink(|files| {
+        let theirs = oracle.build([(files, root)])?.remove(0);
+        Ok((ours::objects(files, root), theirs))
+    })?;
+    tally.assert_equal(what, effort, accepted);
+    Ok(ours)
+}

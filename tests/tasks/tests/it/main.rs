@@ -1,3 +1,0 @@
-//! The integration tests of this crate, in one binary so that it is linked once.
-
-mod demo;

@@ -1,0 +1,248 @@
+//! The programs of the control plane, built from source once and kept in a cache.
+//!
+//! Each program comes out of a Go module under `tests/controlplane` that only pins versions, or is
+//! our own in `tests/oracle`. The cache is outside the clone and named after everything that
+//! decides what the program becomes: the module's files, the Go version and the build flags. Two
+//! processes that need the same program at the same time build it once.
+//!
+//! Read [`Tool`] for what there is, `module` for what is built and how, `build` for the doing.
+#![allow(
+    clippy::disallowed_methods,
+    reason = "this crate runs Go, cargo and the package manager for the tests"
+)]
+
+mod build;
+mod go;
+pub mod machine;
+mod module;
+pub mod node;
+pub mod repository;
+mod sources;
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::{env, fs};
+
+use anyhow::{Context, Error, Result, bail};
+
+pub use sources::{module_folder, module_folders};
+
+/// A program that can be built.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Tool {
+    /// The store of the API server.
+    Etcd,
+    /// The Kubernetes API server.
+    KubeApiserver,
+    /// The command line client.
+    Kubectl,
+    /// The Kubernetes controllers.
+    KubeControllerManager,
+    /// The package manager that installs our chart.
+    Helm,
+    /// The reference for rendering.
+    Kustomize,
+    /// The reference for encrypted files.
+    Sops,
+    /// A Git host as people run it.
+    Gitea,
+    /// Flux's controller for GitRepositories.
+    SourceController,
+    /// Flux's controller for Kustomizations.
+    KustomizeController,
+    /// Argo CD. The name that it is started under selects the component.
+    ArgoCd,
+    /// The judge of what YAML means to Kubernetes, a program with code of ours.
+    YamlOracle,
+    /// The judge of what kustomize folders build to, which asks the library of [`Tool::Kustomize`].
+    KustomizeOracle,
+    /// The same program with the library of kustomize 5.5.0.
+    KustomizeOracle55,
+    /// The judge of what a template of a commit message prints, which asks Go's own library.
+    TemplateOracle,
+    /// A client-go informer that prints its cache.
+    Informer,
+}
+
+impl Tool {
+    /// Every tool, in an order that brings a control plane up first.
+    pub const ALL: [Self; 16] = [
+        Self::Etcd,
+        Self::KubeApiserver,
+        Self::Kubectl,
+        Self::KubeControllerManager,
+        Self::Helm,
+        Self::Kustomize,
+        Self::Sops,
+        Self::Gitea,
+        Self::SourceController,
+        Self::KustomizeController,
+        Self::ArgoCd,
+        Self::YamlOracle,
+        Self::KustomizeOracle,
+        Self::KustomizeOracle55,
+        Self::TemplateOracle,
+        Self::Informer,
+    ];
+
+    /// Returns whether only a named suite needs the tool, and builds it.
+    pub fn is_for_suite(self) -> bool {
+        matches!(
+            self,
+            Self::Gitea | Self::SourceController | Self::KustomizeController | Self::ArgoCd
+        )
+    }
+
+    /// Returns the name of the program's file.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Etcd => "etcd",
+            Self::KubeApiserver => "kube-apiserver",
+            Self::Kubectl => "kubectl",
+            Self::KubeControllerManager => "kube-controller-manager",
+            Self::Helm => "helm",
+            Self::Kustomize => "kustomize",
+            Self::Sops => "sops",
+            Self::Gitea => "gitea",
+            Self::SourceController => "source-controller",
+            Self::KustomizeController => "kustomize-controller",
+            Self::ArgoCd => "argocd",
+            Self::YamlOracle => "yaml-oracle",
+            Self::KustomizeOracle => "kustomize-oracle",
+            Self::KustomizeOracle55 => "kustomize-oracle-5.5",
+            Self::TemplateOracle => "template-oracle",
+            Self::Informer => "informer",
+        }
+    }
+}
+
+impl fmt::Display for Tool {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for Tool {
+    type Err = Error;
+
+    fn from_str(name: &str) -> Result<Self> {
+        match Self::ALL.into_iter().find(|tool| tool.name() == name) {
+            Some(tool) => Ok(tool),
+            None => bail!(
+                "no tool is called {name}; there are {}",
+                Self::ALL.map(Self::name).join(", ")
+            ),
+        }
+    }
+}
+
+/// Programs that have been built and where they are.
+#[derive(Clone, Debug)]
+pub struct Tools {
+    paths: BTreeMap<Tool, PathBuf>,
+}
+
+impl Tools {
+    /// Builds what is missing of `wanted` and returns where everything is.
+    ///
+    /// Progress goes to standard error; nothing is printed when nothing has to be built.
+    pub fn ensure(wanted: &[Tool]) -> Result<Self> {
+        let cache = cache_folder()?;
+        let mut paths = BTreeMap::new();
+        for &tool in wanted {
+            paths.insert(tool, build::ensure(tool, &cache)?);
+        }
+        Ok(Self { paths })
+    }
+
+    /// Returns those of `wanted` that are not built yet.
+    pub fn missing(wanted: &[Tool]) -> Result<Vec<Tool>> {
+        let cache = cache_folder()?;
+        let mut missing = Vec::new();
+        for &tool in wanted {
+            let folder = cache.join(module::Recipe::of(tool)?.cache_name);
+            if !folder.join(tool.name()).exists() {
+                missing.push(tool);
+            }
+        }
+        Ok(missing)
+    }
+
+    /// Adds a tool that is somewhere already.
+    pub fn insert(&mut self, tool: Tool, path: PathBuf) {
+        self.paths.insert(tool, path);
+    }
+
+    /// Returns the path of a tool, or fails when it was not among the wanted ones.
+    pub fn path(&self, tool: Tool) -> Result<&Path> {
+        let path = self.paths.get(&tool);
+        path.map(PathBuf::as_path)
+            .with_context(|| format!("{tool} was not asked for"))
+    }
+
+    /// Returns every tool with its path.
+    pub fn iter(&self) -> impl Iterator<Item = (Tool, &Path)> {
+        self.paths
+            .iter()
+            .map(|(tool, path)| (*tool, path.as_path()))
+    }
+
+    /// Returns the value of `PATH` that finds these tools first.
+    pub fn search_path(&self) -> Result<OsString> {
+        let mut folders: Vec<PathBuf> = self
+            .paths
+            .values()
+            .filter_map(|path| path.parent())
+            .map(Path::to_owned)
+            .collect();
+        folders.dedup();
+        if let Some(inherited) = env::var_os("PATH") {
+            folders.extend(env::split_paths(&inherited));
+        }
+        env::join_paths(folders).context("a folder of PATH has a colon in its name")
+    }
+}
+
+/// Returns the last lines of a log.
+pub fn tail(text: &str, lines: usize) -> String {
+    let all: Vec<&str> = text.lines().collect();
+    all[all.len().saturating_sub(lines)..].join("\n")
+}
+
+/// Returns the folder that holds a subfolder for each state of each module.
+/// Turns the outcome of a development command into its exit code, and prints an error on one line.
+pub fn exit_code(outcome: Result<ExitCode>) -> ExitCode {
+    outcome.unwrap_or_else(|error| {
+        eprintln!("error: {error:#}");
+        ExitCode::FAILURE
+    })
+}
+
+fn cache_folder() -> Result<PathBuf> {
+    let base = match env::var_os("XDG_CACHE_HOME").filter(|value| !value.is_empty()) {
+        Some(folder) => PathBuf::from(folder),
+        None => env::home_dir()
+            .context("there is no home directory to keep the built tools in; set XDG_CACHE_HOME")?
+            .join(".cache"),
+    };
+    let folder = base.join("gitops-reverser").join("controlplane");
+    fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
+    Ok(folder)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_tool_is_found_by_its_name() {
+        for tool in Tool::ALL {
+            assert_eq!(tool.name().parse::<Tool>().unwrap(), tool);
+        }
+        let error = "docker".parse::<Tool>().unwrap_err().to_string();
+        assert!(error.contains("kube-apiserver"), "{error}");
+    }
+}

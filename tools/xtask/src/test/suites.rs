@@ -1,0 +1,227 @@
+//! The named suites: tests that are ignored by default, and default tests with more cases or a longer duration.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context, Result, ensure};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use toolchain::repository::{cargo, root};
+use toolchain::{Tool, Tools, machine};
+
+use super::runner::{Run, TestBinary};
+use super::tally::Tally;
+use crate::build::succeeds;
+use crate::image;
+
+/// How long one test of a suite may take before it fails.
+const TIME_LIMIT: Duration = Duration::from_mins(90);
+/// The value of a variable that is replaced by a new seed in each run. The tests print it.
+const NEW_SEED: &str = "<seed>";
+
+#[derive(Debug)]
+pub(super) struct Suite {
+    pub(super) name: &'static str,
+    about: &'static str,
+    steps: &'static [Step],
+}
+
+#[derive(Debug)]
+enum Step {
+    /// The integration tests of the package in this directory whose names contain the filter, ignored ones included.
+    Tests(&'static str, &'static str, Variables),
+    /// The unit tests of every package.
+    UnitTests(Variables),
+    Call(fn() -> Result<()>),
+}
+
+type Variables = &'static [(&'static str, &'static str)];
+
+use Step::{Call, Tests, UnitTests};
+
+const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NEW_SEED)]);
+const MANY_CASES: Variables = &[("PROPTEST_CASES", "10000")];
+const ROWS: Variables = &[("ROWS_CASES", "1000"), ("ROWS_SEED", NEW_SEED)];
+
+#[rustfmt::skip]
+pub(super) static ALL: &[Suite] = &[
+    Suite { name: "node", about: "the image in real Pods: the manual's steps, then restarts and upgrades during edits", steps: &[
+        Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::", &[]),
+    ] },
+    Suite { name: "gitea", about: "Gitea as the Git host", steps: &[
+        Call(build_gitea), Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
+    ] },
+    Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
+        Call(build_flux), Tests("e2e", "suite_flux::", &[]),
+    ] },
+    Suite { name: "argocd", about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
+        Call(build_argocd), Tests("e2e", "suite_argocd::", &[]),
+    ] },
+    Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
+        Tests("e2e", "suite_replicas::", &[]),
+    ] },
+    Suite { name: "upgrade", about: "a rolling update and a Helm upgrade from the first release", steps: &[
+        Tests("e2e", "suite_upgrade::", &[]),
+    ] },
+    Suite { name: "attribution", about: "authors of 1,000 concurrent edits, and the audit endpoint under overload", steps: &[
+        Tests("e2e", "suite_attribution::", &[]),
+    ] },
+    Suite { name: "kills", about: "four series of kill -9 of the operator", steps: &[
+        KILL_SERIES, KILL_SERIES, KILL_SERIES, KILL_SERIES,
+    ] },
+    Suite { name: "journal", about: "200 kills of a branch writer, and its fsync calls under strace", steps: &[
+        Call(install_strace),
+        Tests("writer", "writer::kills::", &[("JOURNAL_KILLS", "200"), ("JOURNAL_SEED", NEW_SEED)]),
+        Tests("writer", "writer::trace::", &[("JOURNAL_TRACE", "1")]),
+    ] },
+    Suite { name: "wire", about: "corrupted requests and broken connections to the Git host", steps: &[
+        Tests("e2e", "wire::whatever_the_wire_does", &[("WIRE_FAULTS", "40"), ("WIRE_SEED", NEW_SEED)]),
+        Tests("e2e", "hosts::offsets", &[("HOSTS_ROUNDS", "10")]),
+    ] },
+    Suite { name: "contention", about: "two other writers push every second for two minutes", steps: &[
+        Tests("e2e", "contention::", &[("CONTENTION_SECONDS", "120")]),
+    ] },
+    Suite { name: "fleet", about: "writes to fifty branches for a minute", steps: &[
+        Tests("e2e", "fleet::", &[("FLEET_SECONDS", "60")]),
+    ] },
+    Suite { name: "sources", about: "a remote source cluster that fails and returns, and types that vanish", steps: &[
+        Tests("e2e", "suite_sources::", &[]),
+    ] },
+    Suite { name: "soak", about: "ten minutes of steady use without growth", steps: &[
+        Tests("e2e", "soak::", &[("SOAK_SECONDS", "600"), ("SOAK_SEED", NEW_SEED)]),
+    ] },
+    Suite { name: "views", about: "prints the time to list 5,000 previews, and delay and memory with 200 watchers", steps: &[
+        Tests("e2e", "suite_views::", &[]),
+    ] },
+    Suite { name: "differential", about: "every generated case through both the branch writer and `plan`", steps: &[
+        Tests("operator", "twins::", &[("TWIN_STEP", "1"), ("ROWS_CASES", "200")]),
+    ] },
+    Suite { name: "properties", about: "10,000 cases of each property test", steps: &[
+        UnitTests(MANY_CASES),
+        Tests("manifests", "plan_properties::", MANY_CASES),
+        Tests("manifests", "yaml_properties::", MANY_CASES),
+        Tests("writer", "cycle::", &[("PROPTEST_CASES", "1000")]),
+    ] },
+    Suite { name: "planner", about: "1,000 generated cases for each rule of the planner", steps: &[
+        Tests("differential", "rows::", ROWS), Tests("differential", "built::", ROWS),
+    ] },
+    Suite { name: "kustomize", about: "5,000 generated folders against kustomize's library", steps: &[
+        Tests("differential", "kustomize", &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)]),
+        Tests("differential", "reuse::", &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)]),
+    ] },
+    Suite { name: "corpus", about: "edits of every YAML file in the pinned Go modules", steps: &[
+        Tests("differential", "corpus::", &[]),
+    ] },
+    Suite { name: "fuzz", about: "ten minutes for each fuzz target", steps: &[
+        Tests("differential", "fuzz::", &[("FUZZ_SECONDS", "600"), ("FUZZ_SEED", NEW_SEED)]),
+        Tests("differential", "wording::", &[("WORDING_CASES", "20000")]),
+    ] },
+    Suite { name: "licences", about: "licences, banned crates and sources, with cargo-deny", steps: &[
+        Call(check_licences),
+    ] },
+];
+
+pub(super) fn parser() -> impl TypedValueParser<Value = &'static Suite> {
+    let names = ALL
+        .iter()
+        .map(|suite| PossibleValue::new(suite.name).help(suite.about));
+    PossibleValuesParser::new(names).try_map(|name| {
+        let suite = ALL.iter().find(|suite| suite.name == name);
+        suite.ok_or("unknown suite")
+    })
+}
+
+impl Suite {
+    pub(super) fn run(&self, binaries: &[TestBinary], tally: &mut Tally) -> Result<()> {
+        for step in self.steps {
+            let counted_before = tally.passed + tally.failed;
+            let (arguments, variables) = match step {
+                Call(call) => {
+                    call()?;
+                    continue;
+                }
+                Tests(_, filter, variables) => {
+                    (vec![*filter, "--include-ignored", "--nocapture"], variables)
+                }
+                UnitTests(variables) => (Vec::new(), variables),
+            };
+            let seed = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+            let environment = variables
+                .iter()
+                .map(|(name, value)| (*name, value.replace(NEW_SEED, &seed.to_string())));
+            let run = Run {
+                arguments: arguments.into_iter().map(str::to_owned).collect(),
+                environment: environment.collect(),
+                threads: 2,
+                time_limit: TIME_LIMIT,
+                streams: true,
+            };
+            for binary in binaries.iter().filter(|binary| step.runs(binary)) {
+                binary.run(&run, tally)?;
+            }
+            let counted = tally.passed + tally.failed;
+            ensure!(counted > counted_before, "no test matches {step:?}");
+        }
+        Ok(())
+    }
+}
+
+impl Step {
+    fn runs(&self, binary: &TestBinary) -> bool {
+        match self {
+            Tests(package, ..) => binary.package == *package && !binary.is_unit,
+            UnitTests(_) => binary.is_unit,
+            Call(_) => false,
+        }
+    }
+}
+
+/// Fails when a test is ignored by default and no suite runs it either.
+pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
+    for binary in binaries {
+        for name in binary.ignored_tests()? {
+            let mut steps = ALL.iter().flat_map(|suite| suite.steps);
+            ensure!(
+                steps.any(|step| step.runs(binary)
+                    && matches!(step, Tests(_, filter, _) if name.contains(filter))),
+                "{name} in {} is ignored and belongs to no suite: add it to {}",
+                binary.package,
+                file!()
+            );
+        }
+    }
+    Ok(())
+}
+
+fn install_node() -> Result<()> {
+    toolchain::node::install().map(drop)
+}
+
+fn build_gitea() -> Result<()> {
+    Tools::ensure(&[Tool::Gitea]).map(drop)
+}
+
+fn build_flux() -> Result<()> {
+    Tools::ensure(&[Tool::SourceController, Tool::KustomizeController]).map(drop)
+}
+
+fn build_argocd() -> Result<()> {
+    Tools::ensure(&[Tool::ArgoCd]).map(drop)
+}
+
+fn install_strace() -> Result<()> {
+    machine::install("strace", "strace").map(drop)
+}
+
+/// Checks licences, banned crates and sources. Advisories need the internet and are not checked.
+fn check_licences() -> Result<()> {
+    let tools = root().join("target/tools");
+    let version = cargo().args(["deny", "--version"]).output();
+    if !version.is_ok_and(|version| version.status.success()) {
+        let install = ["install", "cargo-deny", "--locked", "--root"];
+        succeeds(cargo().args(install).arg(&tools))?;
+    }
+    let inherited = std::env::var_os("PATH").unwrap_or_default();
+    let path = std::iter::once(tools.join("bin")).chain(std::env::split_paths(&inherited));
+    let path = std::env::join_paths(path).context("a directory of PATH has a colon in its name")?;
+    let check = ["deny", "check", "bans", "licenses", "sources"];
+    succeeds(cargo().args(check).env("PATH", path))
+}
