@@ -501,7 +501,7 @@ pub(super) fn read_text(file: &Path) -> Result<String, Problem> {
         (file.display().to_string(), std::fs::read(file))
     };
     let bytes = bytes.map_err(|error| format!("{name} cannot be read: {error}"))?;
-    let text = manifests::encoding::decode(&bytes).ok_or_else(|| {
+    let text = manifests::yaml::encoding::decode(&bytes).ok_or_else(|| {
         format!("{name} cannot be read: it is neither UTF-8 nor UTF-16 with a byte order mark")
     })?;
     Ok(text.trim_start_matches('\u{feff}').to_owned())

@@ -9,7 +9,6 @@ use anyhow::{Context as _, Result};
 use manifests::{Encryption, Intent, Policy};
 use model::fields::{Ownership, as_edit};
 use model::{Applier, DesiredObject, FolderPath, LeftOut, Namespace, ResourceId};
-use reconcilers::git_target;
 use serde_json::{Map, Value, json};
 use sops::Identities;
 
@@ -301,9 +300,9 @@ fn policy(arguments: &Plan, target: Option<&GitTarget>, types: &Types) -> Result
         ..model::Sharing::default()
     });
     if let Some(target) = target {
-        policy.placement = git_target::placement(target, types.sensitivity()).map_err(failed)?;
-        policy.prune = git_target::prune(target);
-        policy.kustomize = git_target::kustomize(target);
+        policy.placement = target_config::placement(target, types.sensitivity()).map_err(failed)?;
+        policy.prune = target_config::prune(target);
+        policy.kustomize = target_config::kustomize(target);
         policy.serialize_namespace = target.spec.serialize_namespace;
         if let Some(namespace) = &target.metadata.namespace {
             let namespace = Namespace::new(namespace)

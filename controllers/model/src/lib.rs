@@ -11,6 +11,7 @@ pub mod delivery;
 pub mod fields;
 pub mod files;
 pub mod fsck;
+pub mod ignore;
 mod layout;
 pub mod name;
 pub mod object;
@@ -20,6 +21,7 @@ pub mod repository_url;
 pub mod resource;
 pub mod sanitize;
 pub mod secret;
+pub mod segment;
 pub mod selector;
 pub mod time;
 

@@ -36,7 +36,7 @@ pub(crate) fn run(kubeconfig: Option<&Path>) -> Result<String> {
         .enable_all()
         .build()?;
     runtime.block_on(async {
-        let api = Api::all(reconcilers::own_client(kubeconfig).await?);
+        let api = Api::all(client::own_client(kubeconfig).await?);
         let upgraded = tokio::time::timeout(TIMEOUT, upgrade(&api)).await;
         upgraded.context("the CRDs were not established within a minute")?
     })

@@ -25,11 +25,8 @@ mod events;
 mod failure;
 mod fingerprint_key;
 mod known_hosts;
-mod kube_access;
-mod kube_transport;
 mod metrics;
 mod proof;
-mod rate_limit;
 mod remote_access;
 mod settings;
 mod signing;
@@ -43,7 +40,7 @@ mod generated_keys;
 mod git_branch;
 mod git_provider;
 mod git_receiver;
-pub mod git_target;
+mod git_target;
 mod kube_provider;
 mod watch_rule;
 
@@ -52,7 +49,5 @@ mod fixtures;
 mod run;
 
 pub use git_receiver::ReceiverBackend;
-pub use kube_access::{OwnClusterError, fenced_own_client, own_client};
-pub use kube_transport::{ClientError, WriteFence};
 pub use run::{Reconcilers, Stop, describe_metrics};
 pub use settings::{KubeConfigPolicy, Settings};

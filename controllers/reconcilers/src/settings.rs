@@ -42,7 +42,7 @@ pub struct Settings {
     /// The name of this process, as Events report it.
     pub instance: String,
     /// The fence for writes to the clusters of kubeconfigs.
-    pub write_fence: crate::WriteFence,
+    pub write_fence: client::WriteFence,
 }
 
 /// What a kubeconfig may do that is refused by default.

@@ -22,6 +22,7 @@ mod sources;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
+use std::process::ExitCode;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::{env, fs};
@@ -212,7 +213,6 @@ pub fn tail(text: &str, lines: usize) -> String {
     all[all.len().saturating_sub(lines)..].join("\n")
 }
 
-/// Returns the folder that holds a subfolder for each state of each module.
 /// Turns the outcome of a development command into its exit code, and prints an error on one line.
 pub fn exit_code(outcome: Result<ExitCode>) -> ExitCode {
     outcome.unwrap_or_else(|error| {
@@ -221,6 +221,7 @@ pub fn exit_code(outcome: Result<ExitCode>) -> ExitCode {
     })
 }
 
+/// Returns the folder that holds a subfolder for each state of each module.
 fn cache_folder() -> Result<PathBuf> {
     let base = match env::var_os("XDG_CACHE_HOME").filter(|value| !value.is_empty()) {
         Some(folder) => PathBuf::from(folder),

@@ -5,25 +5,21 @@
 //! `sops`.
 //!
 //! Reading order: [`yaml`] parses and edits YAML in place; [`folder`] indexes and validates a folder, except for what
-//! [`ignore`] rules exclude; [`kustomize`] renders builds; [`placement`] chooses paths for new documents; `fidelity`
-//! detects substitution tokens; [`plan`](mod@plan) matches intents with documents and computes the edits; [`preview`]
+//! [`model::ignore`] rules exclude; [`kustomize`] renders builds; [`placement`] chooses paths for new documents;
+//! [`plan`](mod@plan) matches intents with documents and computes the edits; [`preview`]
 //! prints them as diffs.
 
-pub mod encoding;
-mod fidelity;
 pub mod folder;
-pub mod ignore;
-pub mod kustomize;
 pub mod object_diff;
 pub mod placement;
 pub mod plan;
 pub mod preview;
 
-pub use fidelity::{has_reference, has_token_at};
+pub use kustomize::fidelity::{has_reference, has_token_at};
 pub use folder::{Folder, TypeCatalog};
 pub use placement::Placement;
 pub use plan::{
     DecidedActions, Decision, Encryption, EncryptionContext, FileContent, FileEdit, FolderVerdict,
     Intent, Mode, Outcome, Policy, PruneMode, plan,
 };
-pub use yaml;
+pub use {kustomize, yaml};

@@ -9,7 +9,7 @@ use std::ops::Range;
 use model::{Content, FileEntry, FileTree, ReadError, ResourceId};
 use similar::{ChangeTag, TextDiff};
 
-use crate::encoding::as_utf8;
+use yaml::encoding::as_utf8;
 use crate::folder::Folder;
 use crate::plan::{FileContent, FileEdit, Policy};
 

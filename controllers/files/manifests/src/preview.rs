@@ -31,10 +31,10 @@ pub fn diff_file(tree: FileTree<'_>, edit: &FileEdit) -> Result<String, ReadErro
         FileContent::Encrypted(_) | FileContent::Removed => None,
     };
     let old = before.map_or_else(String::new, |bytes| {
-        String::from_utf8_lossy(&crate::encoding::as_utf8(bytes)).into_owned()
+        String::from_utf8_lossy(&yaml::encoding::as_utf8(bytes)).into_owned()
     });
     let new = after.map_or_else(String::new, |bytes| {
-        String::from_utf8_lossy(&crate::encoding::as_utf8(bytes)).into_owned()
+        String::from_utf8_lossy(&yaml::encoding::as_utf8(bytes)).into_owned()
     });
     let name = |side: char, present: bool, path: &RepoPath| {
         if present {

@@ -1,8 +1,9 @@
 //! Reads YAML as Kubernetes does, and edits it in place.
 //!
 //! An edit replaces only the bytes that differ and is verified by parsing the result. If no safe edit exists, it is
-//! refused. New text uses one canonical style. The crate knows nothing about Kubernetes objects or files.
+//! refused. New text uses one canonical style.
 //!
+//! - Files: [`encoding`] (UTF-16, invalid UTF-8, JSON) and [`position`] (documents and the items of a `List`).
 //! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tree`, `extent`, `compose`, `place`.
 //! - Editing: `diff` with `sequence`, `replace`, `align` and `flow` computes replacements; `splice` applies them;
 //!   [`mod@edit`] verifies them. `framing`, `settle` and `repair` handle whole documents.
@@ -13,6 +14,7 @@ mod compose;
 mod diff;
 mod edit;
 mod emit;
+pub mod encoding;
 mod event;
 mod extent;
 mod flow;
@@ -22,6 +24,7 @@ mod layout;
 mod notation;
 mod order;
 mod place;
+pub mod position;
 mod quote;
 mod repair;
 mod replace;

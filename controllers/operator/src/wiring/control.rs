@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use reconcilers::{KubeConfigPolicy, Reconcilers, Stop, WriteFence};
+use reconcilers::{KubeConfigPolicy, Reconcilers, Stop};
+use client::WriteFence;
 use repository::{Limits, ProxyPolicy};
 use status_store::DirectoryWriter;
 use supervisor::{Supervisor, SupervisorHandle};
@@ -61,7 +62,7 @@ impl Control {
         let fence = fence.map(WriteFence::new).unwrap_or_default();
         // Everything that only the leader may write goes through this client, or one with the same fence.
         let kubeconfig = settings.source.kubeconfig.as_deref();
-        let client = reconcilers::fenced_own_client(kubeconfig, fence.clone()).await?;
+        let client = client::fenced_own_client(kubeconfig, fence.clone()).await?;
         let clock: Arc<dyn writer::Clock> = Arc::new(SystemClock::start());
         let (occurrences, announced) = mpsc::channel(OCCURRENCES);
         let data_dir = settings.git.data_folder.clone();

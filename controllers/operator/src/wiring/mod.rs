@@ -46,7 +46,7 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
     let directory_reader = directory.reader();
     let mut metrics = Metrics::register(&readiness, &directory_reader)?;
     let attribution = Attribution::start(&mut settings, &metrics).await?;
-    let client = reconcilers::own_client(settings.source.kubeconfig.as_deref())
+    let client = client::own_client(settings.source.kubeconfig.as_deref())
         .await
         .context(
             "cannot load the cluster configuration; run in a Pod, or use --kubeconfig or KUBECONFIG",

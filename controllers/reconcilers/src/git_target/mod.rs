@@ -2,7 +2,6 @@
 
 mod admission;
 mod apply;
-mod config;
 mod coordination;
 mod decide;
 pub(crate) mod deletions;
@@ -19,7 +18,6 @@ mod tests;
 pub(crate) mod watches;
 
 pub(crate) use admission::admitted;
-pub use config::{kustomize, placement, prune};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -612,7 +612,7 @@ fn windows_have_their_defaults() {
             "apps",
             json!({"spec": {"commit": {"window": commit}}}),
         );
-        super::config::read(&key(), &object, &Sensitivity::default())
+        target_config::read(&key(), &object, &Sensitivity::default())
             .map(|config| (config.window.idle, config.window.longest))
     };
     assert_eq!(window(json!({})).unwrap(), (5_000, 60_000));

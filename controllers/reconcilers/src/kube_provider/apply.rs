@@ -12,10 +12,10 @@ use super::observe::{Connection, Observed};
 use crate::context::{Context, places};
 use crate::failure::Failure;
 use crate::kind::Next;
-use crate::rate_limit::RateLimit;
+use client::RateLimit;
 use crate::routes::Wake;
 use crate::status::{self, Outcome};
-use crate::{applier_claim, kube_access};
+use crate::applier_claim;
 
 /// Creates the client for a new connection, so that an unusable kubeconfig is detected before the status is decided. No
 /// connection is opened.
@@ -28,7 +28,7 @@ pub(super) async fn prepare_client(context: &Context, observed: &mut Observed, m
         return;
     }
     let fence = context.settings.write_fence.clone();
-    match kube_access::client(
+    match client::config::client(
         config.as_ref().clone(),
         RateLimit::of(&observed.object),
         fence,
@@ -86,7 +86,7 @@ async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Re
             ..
         } => (
             client,
-            source::Connection::to_server(client.clone(), kube_access::server(config)),
+            source::Connection::to_server(client.clone(), client::config::server(config)),
         ),
         Connection::KubeConfig { client: None, .. } | Connection::Unusable(_) => return Ok(()),
     };

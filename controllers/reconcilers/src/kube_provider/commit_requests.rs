@@ -18,9 +18,8 @@ use crate::commit_request::{Cluster, Origin, Scope, lent_namespaces, serves_requ
 use crate::context::{Context, Stores, kube_provider_of};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::kube_access;
 use crate::place::NamespacedName;
-use crate::rate_limit::RateLimit;
+use client::RateLimit;
 use crate::routes::{Wake, owner_changed};
 
 /// The longest time for one check of a cluster.
@@ -137,7 +136,7 @@ async fn serve(
     let running = running.filter(|running| running.stamp == *stamp);
     let client = match &running {
         Some(running) => running.client.clone(),
-        None => match kube_access::client(
+        None => match client::config::client(
             config.as_ref().clone(),
             RateLimit::of(&observed.object),
             context.settings.write_fence.clone(),

@@ -3,8 +3,7 @@
 use crds::conditions::Reason;
 use kube::config::{AuthInfo, Cluster, Kubeconfig};
 
-use crate::kube_access;
-use crate::kube_transport::ClientError;
+use client::ClientError;
 use crate::settings::KubeConfigPolicy;
 
 /// Why a kubeconfig is rejected. Messages contain field names, never values.
@@ -64,8 +63,8 @@ pub(crate) fn check(
     if cluster.insecure_skip_tls_verify == Some(true) && !policy.allow_insecure_tls {
         return Err(KubeConfigError::InsecureTlsNotAllowed);
     }
-    if kube_access::names_a_proxy(cluster) {
-        return Err(KubeConfigError::Invalid(kube_access::NAMES_A_PROXY));
+    if client::config::names_a_proxy(cluster) {
+        return Err(KubeConfigError::Invalid(client::config::NAMES_A_PROXY));
     }
     if cluster.server.as_deref().is_none_or(str::is_empty) {
         return Err(KubeConfigError::Invalid("its cluster has no server"));

@@ -12,7 +12,7 @@ use super::kubeconfig::{self, KubeConfigError};
 use crate::context::{Context, fresh_request};
 use crate::failure::Failure;
 use crate::place::NamespacedName;
-use crate::rate_limit::RateLimit;
+use client::RateLimit;
 
 /// The input of the decide step.
 pub(super) struct Observed {

@@ -30,7 +30,7 @@ fn settings(consent: &str) -> Settings {
         namespace: model::Namespace::new("ops").unwrap(),
         lease_prefix: model::ObjectName::new("test").expect("because the name is valid"),
         instance: "test".to_owned(),
-        write_fence: crate::WriteFence::default(),
+        write_fence: client::WriteFence::default(),
     }
 }
 

@@ -235,7 +235,7 @@ fn settings() -> Settings {
         namespace: model::Namespace::new("ops").expect("because the name is valid"),
         lease_prefix: model::ObjectName::new("test").expect("because the name is valid"),
         instance: "test".to_owned(),
-        write_fence: reconcilers::WriteFence::default(),
+        write_fence: client::WriteFence::default(),
     }
 }
 

@@ -318,7 +318,7 @@ pub fn scalars() -> Vec<Files> {
 }
 
 /// The record of which lists are merged by what.
-const MERGE_KEYS: &str = "../../controllers/files/manifests/data/merge_keys.jsonl";
+const MERGE_KEYS: &str = "../../controllers/files/kustomize/data/merge_keys.jsonl";
 /// Deeper lists are lists of the same types again.
 const MAX_DEPTH: usize = 9;
 

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use testkit::{Tool, Tools};
 
 /// The generated file.
-pub(super) const PATH: &str = "controllers/files/manifests/data/merge_keys.jsonl";
+pub(super) const PATH: &str = "controllers/files/kustomize/data/merge_keys.jsonl";
 
 /// Asks the library of the kustomize that we follow and returns the text of the record.
 pub(super) fn record() -> Result<String> {

@@ -7,10 +7,10 @@ use model::{FileTree, FolderPath, ObjectName, ReadError, Refusal, RepoPath, Reso
 
 use super::document::{Join, Joining};
 use super::inputs::RepositoryInputs;
-use super::position::Position;
+use yaml::position::Position;
 use super::role::Part;
-use crate::kustomize::register::governing;
-use crate::kustomize::{self, BuildError, Cache, Graph, Render, Rendered, Resource};
+use kustomize::register::governing;
+use kustomize::{ BuildError, Cache, Graph, Render, Rendered, Resource};
 
 /// The builds of a folder: one for each kustomization in it that no other one in it reads.
 #[derive(Debug, Clone, Default)]

@@ -8,7 +8,7 @@ use super::document::Claim;
 use super::index::{AcceptedFolder, Claimants, DocumentLocation, Folder, LARGEST_FOLDER};
 use super::issue::{folder_issue, sort, unusable, with_field};
 use super::role::{Part, is_yaml};
-use crate::kustomize::register::governing;
+use kustomize::register::governing;
 
 impl Folder {
     /// Validates the folder.

@@ -6,7 +6,7 @@ use model::{Namespace, ObjectName, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::digest::Digest;
-use super::position::{Position, list_items};
+use yaml::position::{Position, list_items};
 use super::texts::Texts;
 use crate::folder::TypeCatalog;
 use crate::yaml::Reading;

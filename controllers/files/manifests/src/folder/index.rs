@@ -12,14 +12,14 @@ use super::builds::{Builds, Made};
 use super::document::{Claim, Document, Join, Joining};
 use super::issue::invalid_rules;
 use super::packages::Packages;
-use super::position::Position;
+use yaml::position::Position;
 use super::prepared::{Prepared, PreparedQueue, read_file};
 use super::recipients::RecipientIndex;
 use super::role::{Part, cannot_be_hidden, is_kustomization};
 use super::scan::ScannedFile;
 use super::texts::Texts;
-use crate::ignore::IgnoreRules;
-use crate::kustomize::{Cache, Layout, Render, layout};
+use model::ignore::IgnoreRules;
+use kustomize::{Cache, Layout, Render, layout};
 use crate::plan::FolderFacts;
 
 /// The file with the ignore rules.

@@ -9,7 +9,7 @@ use model::{FileChange, FileEntry, FileTree, Files, FolderPath, ReadError, RepoP
 
 use super::builds::parts;
 use super::role::{Part, is_kustomization};
-use crate::kustomize::{Cache, Graph, graph_with};
+use kustomize::{Cache, Graph, graph_with};
 
 /// The inputs of all kustomizations of a commit. A file that any of them lists as a resource is not among them.
 #[derive(Debug, Clone, Default)]

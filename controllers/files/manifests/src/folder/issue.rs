@@ -2,7 +2,7 @@
 
 use model::{Actor, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RepoPath, Unusable};
 
-use crate::ignore;
+use model::ignore;
 
 /// Makes a refusal of the whole folder.
 pub(crate) fn folder_issue(

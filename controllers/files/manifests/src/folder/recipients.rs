@@ -115,5 +115,5 @@ fn read_config(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<SopsConfig>
     let Content::Bytes(bytes) = tree.contents.read(content)? else {
         return Ok(None);
     };
-    Ok(crate::encoding::decode(&bytes).and_then(|text| SopsConfig::read(path, &text).ok()))
+    Ok(yaml::encoding::decode(&bytes).and_then(|text| SopsConfig::read(path, &text).ok()))
 }

@@ -2,7 +2,7 @@
 
 use model::FileEntry;
 
-use crate::kustomize::parse::FILE_NAMES;
+use kustomize::parse::FILE_NAMES;
 
 /// The role of an entry in the folder. The first that matches applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,7 +54,7 @@ pub(crate) fn role(below: &str, entry: &FileEntry) -> Role {
         _ if is_kustomization(name) => Role::Kustomization,
         ".sops.yaml" => Role::SopsConfig,
         _ if is_yaml(name) => Role::Candidate,
-        _ if crate::encoding::is_json_name(name) => Role::Json,
+        _ if yaml::encoding::is_json_name(name) => Role::Json,
         _ => Role::Passenger,
     }
 }

@@ -8,11 +8,11 @@ use model::{Actor, FileEntry, FolderPath, IssueKind, LARGEST_FILE, Refusal, Repo
 use super::document::{Content, Document, MissingField, NOTED, classify, is_encrypted};
 use super::helm::values_files;
 use super::issue::{folder_issue, with_field};
-use super::position::{Position, list_item, list_items};
+use yaml::position::{Position, list_item, list_items};
 use super::recipients::recipients_of;
 use super::role::{Part, Role, role};
-use crate::encoding::{self, manifest_text};
-use crate::ignore::pattern_of;
+use yaml::encoding::{self, manifest_text};
+use model::ignore::pattern_of;
 use crate::yaml::{self, FieldLines, FieldPath, Reading};
 
 /// The result of scanning a file.
@@ -201,7 +201,7 @@ impl Scan<'_> {
     /// Reads JSON as manifests if it holds an object, and leaves it alone otherwise.
     fn json(&mut self, read: Read<'_>) {
         let Read::Bytes(bytes) = read else { return };
-        let Some(text) = manifest_text(self.path, bytes).filter(|text| mentions_objects(text))
+        let Some(text) = manifest_text(self.path.file_name(), bytes).filter(|text| mentions_objects(text))
         else {
             return;
         };
@@ -235,7 +235,7 @@ impl Scan<'_> {
             );
         };
         self.found.bytes = bytes.len();
-        let Some(text) = manifest_text(self.path, bytes) else {
+        let Some(text) = manifest_text(self.path.file_name(), bytes) else {
             let text = String::from_utf8_lossy(bytes).replace('\0', "");
             self.found.may_hold_objects = mentions_objects(&text);
             return self.issue(

@@ -2,7 +2,7 @@
 
 use model::ResourceId;
 
-use super::segment::{file_name, folder_name, value};
+use model::segment::{file_name, folder_name, value};
 use super::variable::{CLUSTER_SCOPE, suffix};
 
 /// Returns the segments of `{namespace}/{group}/{resource}/{name}` with the suffix. Core types have no group, and

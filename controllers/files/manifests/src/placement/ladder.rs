@@ -2,7 +2,7 @@
 
 use model::{FolderPath, RepoPath};
 
-use super::segment::{MAX_BYTES, file_name, value};
+use model::segment::{MAX_BYTES, file_name, value};
 use super::template::{Subject, Template};
 use super::unplaced::Unplaced;
 use super::variable::suffix;

@@ -16,7 +16,6 @@ mod declared;
 mod guards;
 mod ladder;
 mod parse;
-pub(crate) mod segment;
 mod template;
 #[cfg(test)]
 mod tests;

@@ -4,7 +4,7 @@ use model::sanitize::is_bookkeeping_label;
 use model::selector::is_label_key;
 use model::{FolderPath, RepoPath};
 
-use super::segment::is_reserved;
+use model::segment::is_reserved;
 use super::template::Piece;
 use super::variable::{PLAIN, Variable};
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::parse::{self, TemplateError};
-use super::segment;
+use model::segment;
 use super::variable::Variable;
 
 /// A validated path template: relative, without `..`, and naming a YAML file.

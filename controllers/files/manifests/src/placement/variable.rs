@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::segment;
+use model::segment;
 use super::template::Subject;
 
 /// The namespace segment of a cluster-scoped object; no namespace can have this name.

@@ -12,14 +12,14 @@ use super::planner::Planner;
 use super::refuse;
 use super::settle::normalizer;
 use super::structure::Written;
-use crate::fidelity::divergences;
+use kustomize::fidelity::divergences;
 use crate::folder::AcceptedFolder;
-use crate::kustomize::change::{DesiredChange, ObjectKey};
-use crate::kustomize::overlay::Overlay;
-use crate::kustomize::remove::{
+use kustomize::change::{DesiredChange, ObjectKey};
+use kustomize::overlay::Overlay;
+use kustomize::remove::{
     Removed, RemovedObject, generated, inherited, orphans, restore, without_orphans,
 };
-use crate::kustomize::{Render, Rendered};
+use kustomize::{Render, Rendered};
 use crate::yaml;
 
 impl Planner<'_, '_> {

@@ -9,10 +9,10 @@ use model::files::Content as FileContent;
 use model::{DesiredObject, FileEntry, FileTree};
 use serde_json::{Map, Value};
 
-use crate::encoding;
+use yaml::encoding;
 use crate::folder::Document;
-use crate::kustomize::Rendered;
-use crate::kustomize::node::{Content, Node, Supplier};
+use kustomize::Rendered;
+use kustomize::node::{Content, Node, Supplier};
 use crate::yaml::{FieldPath, Step};
 
 /// The `metadata:` line of a document whose object was created without the added metadata.

@@ -14,12 +14,12 @@ use super::planner::Planner;
 use super::refuse;
 use super::settle::normalizer;
 use super::wanted::{comparable_in, scaled, without_namespace};
-use crate::fidelity::divergences;
+use kustomize::fidelity::divergences;
 use crate::folder::Made;
-use crate::kustomize::change::{DesiredChange, ObjectKey, change_render};
-use crate::kustomize::overlay::Overlay;
-use crate::kustomize::supplier::supplier;
-use crate::kustomize::{BuildError, Render, Rendered};
+use kustomize::change::{DesiredChange, ObjectKey, change_render};
+use kustomize::overlay::Overlay;
+use kustomize::supplier::supplier;
+use kustomize::{BuildError, Render, Rendered};
 use crate::yaml::{self, FieldPath};
 
 /// Changed and deleted files.
@@ -285,7 +285,7 @@ impl Planner<'_, '_> {
             let changed = match changed {
                 Ok(changed) => changed,
                 Err(BuildError::Refused(issues)) => {
-                    let issue = issues.first().map(crate::kustomize::Issue::refusal);
+                    let issue = issues.first().map(kustomize::Issue::refusal);
                     let refusal =
                         issue.unwrap_or_else(|| refuse::not_built(&self.kustomization_of(root)));
                     return Ok(Err(Box::new(refusal)));

@@ -4,9 +4,9 @@ use model::{FolderPath, ResourceId};
 use serde_json::Value;
 
 use crate::folder::AcceptedFolder;
-use crate::kustomize::node::Node;
-use crate::kustomize::parse::Kustomization;
-use crate::kustomize::{Affixes, Rendered};
+use kustomize::node::Node;
+use kustomize::parse::Kustomization;
+use kustomize::{Affixes, Rendered};
 
 /// The labels that name an application.
 const APP_LABELS: [&str; 2] = ["app", "app.kubernetes.io/name"];

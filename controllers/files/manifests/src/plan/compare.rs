@@ -10,9 +10,9 @@ use super::built::is_as_wanted;
 use super::explain::first_gap;
 use super::policy::Policy;
 use super::wanted::{comparable_built, without_namespace};
-use crate::fidelity::keep_derived;
+use kustomize::fidelity::keep_derived;
 use crate::folder::AcceptedFolder;
-use crate::kustomize::{Render, Rendered};
+use kustomize::{Render, Rendered};
 use crate::yaml::FieldPath;
 
 /// The expected changes to the builds.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use model::{DesiredObject, Namespace, ResourceId, Scope};
 
 use super::intent::{Intent, RemovalCause};
-use crate::fidelity::has_variable;
+use kustomize::fidelity::has_variable;
 use crate::folder::{AcceptedFolder, TypeCatalog};
 
 /// The desired change for one object.

@@ -19,7 +19,7 @@ use super::defaults::Defaults;
 use super::outcome::EncryptReason;
 use super::sensitive::{self, Token};
 use super::wanted::without_namespace;
-use crate::fidelity::keep_tokens;
+use kustomize::fidelity::keep_tokens;
 use crate::yaml;
 
 /// A target's encryption recipients and keys.

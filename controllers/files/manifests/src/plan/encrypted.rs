@@ -16,12 +16,12 @@ use super::planner::{Planner, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
 use super::texts::OpenFile;
-use crate::encoding;
-use crate::fidelity::keep_rendered;
+use yaml::encoding;
+use kustomize::fidelity::keep_rendered;
 use crate::folder::{Document, Made};
-use crate::kustomize::change::supplied;
-use crate::kustomize::supplier::{Supply, SupplyKind, additions};
-use crate::kustomize::{Render, Rendered};
+use kustomize::change::supplied;
+use kustomize::supplier::{Supply, SupplyKind, additions};
+use kustomize::{Render, Rendered};
 use crate::yaml::{self, FieldPath};
 
 impl Planner<'_, '_> {

@@ -11,7 +11,7 @@ use super::planner::Planner;
 use super::wanted::wanted;
 use super::{refuse, sensitive};
 use crate::folder::Document;
-use crate::kustomize::{Rendered, TAKEN_OUT};
+use kustomize::{Rendered, TAKEN_OUT};
 use crate::yaml::{self, FieldPath};
 
 /// What of the metadata follows the live object.

@@ -20,8 +20,8 @@ use super::policy::Policy;
 use super::refuse;
 use super::wanted::comparable_built;
 use crate::folder::{AcceptedFolder, Folder};
-use crate::kustomize::overlay::Overlay;
-use crate::kustomize::{BuildError, Cache, Rendered, build_with};
+use kustomize::overlay::Overlay;
+use kustomize::{BuildError, Cache, Rendered, build_with};
 use crate::yaml;
 
 /// What the cluster has of some hashed objects, by their rendered identity.
@@ -449,7 +449,7 @@ fn rendered<'a>(folder: AcceptedFolder<'a>, id: &ResourceId) -> Option<&'a Rende
         .find_map(|made| Some(folder.object(made)?.1))
 }
 
-fn served(policy: &Policy, id: &crate::kustomize::Id) -> Option<ServedType> {
+fn served(policy: &Policy, id: &kustomize::Id) -> Option<ServedType> {
     let known = policy.catalog.find(&id.group, &id.kind)?;
     Some(ServedType {
         type_id: known.type_id.clone(),

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::outcome::Decision;
 use super::planner::Planner;
-use crate::fidelity::matches_template;
+use kustomize::fidelity::matches_template;
 
 /// Why an object is left out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -8,8 +8,8 @@ use serde_json::Value;
 use sops::EncryptedBytes;
 
 use crate::folder::{Document, Join};
-use crate::kustomize::FILE_NAMES;
-use crate::kustomize::register::RESOURCES;
+use kustomize::FILE_NAMES;
+use kustomize::register::RESOURCES;
 use crate::plan::{DecidedActions, Explanations, Omission, Rename};
 use crate::preview;
 

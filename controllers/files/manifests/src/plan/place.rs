@@ -14,8 +14,8 @@ use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
 use crate::folder::{is_kustomization, renamed};
-use crate::kustomize::Affixes;
-use crate::kustomize::register::governing;
+use kustomize::Affixes;
+use kustomize::register::governing;
 use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all};
 
 impl Planner<'_, '_> {

@@ -8,7 +8,7 @@ use model::{Directory, Files, FolderPath, Node, RepoPath};
 
 use super::outcome::{FileContent, FileEdit};
 use super::policy::Policy;
-use crate::encoding::is_json_name;
+use yaml::encoding::is_json_name;
 use crate::folder::{is_kustomization, is_yaml};
 
 const PLACEHOLDER: &str = ".gitkeep";

@@ -24,10 +24,10 @@ use super::structure::Work;
 use super::texts::Texts;
 use super::wanted::{comparable, scaled, without_namespace};
 use super::{Explanations, bootstrap, check, placeholder};
-use crate::encoding;
-use crate::fidelity::divergences;
+use yaml::encoding;
+use kustomize::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Digest, Document, NameTemplate};
-use crate::kustomize::{Cache, Render};
+use kustomize::{Cache, Render};
 use crate::placement::{NewDocuments, Placed, Unplaced};
 use crate::yaml::{self, FieldPath};
 
@@ -375,7 +375,7 @@ impl<'a, 's> Planner<'a, 's> {
         let before = open.text.as_deref();
         let documents = self.folder.documents_of(path).unwrap_or_default();
         if let Some(text) = apply_in_sections(&open, documents, &work)
-            && let Some(text) = encoding::file_text(path, before.unwrap_or_default(), text)
+            && let Some(text) = encoding::file_text(path.file_name(), before.unwrap_or_default(), text)
         {
             return Ok((Some(FileContent::Plain(text.into_bytes())), BTreeMap::new()));
         }
@@ -388,7 +388,7 @@ impl<'a, 's> Planner<'a, 's> {
             NewText::Removed => Some(FileContent::Removed),
             NewText::Text(text) if Some(text.as_str()) == before || text.is_empty() => None,
             NewText::Text(text) => {
-                match encoding::file_text(path, before.unwrap_or_default(), text) {
+                match encoding::file_text(path.file_name(), before.unwrap_or_default(), text) {
                     Some(text) => Some(FileContent::Plain(text.into_bytes())),
                     None => {
                         return Ok((None, refuse_all(path, documents, done.work, done.refused)));

@@ -36,7 +36,7 @@ pub struct Policy {
     /// adopted folder never gets them.
     pub bootstrap: bool,
     /// What may be written in a kustomize folder beyond documents and entries.
-    pub kustomize: crate::kustomize::WriteOptions,
+    pub kustomize: kustomize::WriteOptions,
     /// What the cluster has of hashed ConfigMaps, beyond the objects of the batch.
     pub live: LiveGenerations,
 }
@@ -54,7 +54,7 @@ impl Policy {
             catalog: catalog.into(),
             defaults: Defaults::builtin(),
             bootstrap: false,
-            kustomize: crate::kustomize::WriteOptions::default(),
+            kustomize: kustomize::WriteOptions::default(),
             live: LiveGenerations::default(),
         }
     }

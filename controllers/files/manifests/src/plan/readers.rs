@@ -11,8 +11,8 @@ use model::{FolderPath, ReadError, Refusal, RepoPath};
 use super::built::Changes;
 use super::planner::Planner;
 use super::refuse;
-use crate::kustomize::overlay::Overlay;
-use crate::kustomize::{BuildError, Graph, Render, build_with, readers_of};
+use kustomize::overlay::Overlay;
+use kustomize::{BuildError, Graph, Render, build_with, readers_of};
 
 /// The kustomizations outside of the folder that read something in it.
 pub(super) struct Readers {
@@ -68,13 +68,13 @@ impl Planner<'_, '_> {
                 Ok(after) if after.unrendered.assumed > before.unrendered.assumed => {
                     let problem = "one of its entries would match no rendered object";
                     return Ok(Some(refuse::broken(
-                        &crate::kustomize::file_in(&root),
+                        &kustomize::file_in(&root),
                         problem,
                     )));
                 }
                 Ok(_) => elsewhere.push(root),
                 Err(problem) => {
-                    let kustomization = crate::kustomize::file_in(&root);
+                    let kustomization = kustomize::file_in(&root);
                     return Ok(Some(refuse::broken(&kustomization, &problem)));
                 }
             }
@@ -93,7 +93,7 @@ impl Planner<'_, '_> {
             self.shared_builds.extend(elsewhere);
             return Ok(None);
         }
-        Ok(is_fan_in.then(|| refuse::shared_file(&crate::kustomize::file_in(last))))
+        Ok(is_fan_in.then(|| refuse::shared_file(&kustomize::file_in(last))))
     }
 
     /// Builds a kustomization on changed files, or says why that fails.

@@ -7,10 +7,10 @@ use model::{
     RefusalCode, RefusalScope, RepoPath, ResourceId,
 };
 
-use crate::fidelity::Divergence;
+use kustomize::fidelity::Divergence;
 use crate::folder::{AcceptedFolder, Document, Shadow, most};
-use crate::kustomize::Affixes;
-use crate::kustomize::register::{RESOURCES, Unlistable};
+use kustomize::Affixes;
+use kustomize::register::{RESOURCES, Unlistable};
 use crate::yaml::{EditError, FieldPath};
 
 /// The object must be encrypted, and nothing can encrypt it.

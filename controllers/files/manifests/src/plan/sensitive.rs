@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::defaults::Defaults;
 use super::wanted::{wanted, wanted_whole};
-use crate::fidelity::divergences;
+use kustomize::fidelity::divergences;
 use crate::yaml::{self, FieldPath, Step};
 
 /// The location of a token that the live object lacks. It has no value, so none can leak.

@@ -18,10 +18,10 @@ use super::edits::FileWork;
 use super::outcome::{Decision, FileContent};
 use super::planner::Planner;
 use super::refuse;
-use crate::kustomize::Render;
-use crate::kustomize::overlay::Overlay;
-use crate::kustomize::register::{governing, listing, new_root, relist};
-use crate::kustomize::supplier::{Supply, supplier};
+use kustomize::Render;
+use kustomize::overlay::Overlay;
+use kustomize::register::{governing, listing, new_root, relist};
+use kustomize::supplier::{Supply, supplier};
 
 /// The actions on plain and encrypted files.
 pub(super) struct Work {
@@ -243,7 +243,7 @@ impl Planner<'_, '_> {
             files.retain(|path| !matches!(written.contents.get(path), Some(FileContent::Removed)));
             files.extend(unlisted);
             let text = new_root(writable, &files);
-            let path = crate::kustomize::file_in(writable);
+            let path = kustomize::file_in(writable);
             contents.insert(path, FileContent::Plain(text.into_bytes()));
             created = Some(writable.clone());
         }
@@ -312,7 +312,7 @@ impl Planner<'_, '_> {
                 None => self.render_on(&root, &already)?,
             };
             let kustomization = match created {
-                Some(root) => crate::kustomize::file_in(root),
+                Some(root) => kustomize::file_in(root),
                 None => self.kustomization_of(&root),
             };
             let after = match self.build_on(&root, &changed)? {

@@ -9,7 +9,7 @@ use super::outcome::Decision;
 use super::planner::Planner;
 use super::wanted::without_namespace;
 use super::{refuse, sensitive};
-use crate::fidelity::{divergences, keep_tokens};
+use kustomize::fidelity::{divergences, keep_tokens};
 use crate::yaml::{self, FieldPath, Way};
 
 impl Planner<'_, '_> {

@@ -17,7 +17,7 @@ use super::fields::RenderedFolder;
 use super::outcome::{Decision, ObjectDecision, Outcome};
 use super::wanted::{as_stored, wanted_whole};
 use super::{Mode, refuse, sensitive};
-use crate::fidelity::{divergences, has_reference};
+use kustomize::fidelity::{divergences, has_reference};
 use crate::yaml;
 
 impl RenderedFolder<'_> {

@@ -19,9 +19,9 @@ use super::dependent::{Whole, mirrored_labels};
 use super::outcome::Scaled;
 use super::policy::Policy;
 use super::settle::{Cursor, counterparts, settle};
-use crate::fidelity::{keep_rendered, keep_tokens};
+use kustomize::fidelity::{keep_rendered, keep_tokens};
 use crate::folder::{AcceptedFolder, Document};
-use crate::kustomize::Rendered;
+use kustomize::Rendered;
 use crate::yaml;
 
 /// Returns the value that the document should have. Its `apiVersion` is the document's own.

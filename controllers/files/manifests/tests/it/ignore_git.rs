@@ -13,7 +13,7 @@ use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use manifests::ignore::IgnoreRules;
+use model::ignore::IgnoreRules;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestRunner};
 

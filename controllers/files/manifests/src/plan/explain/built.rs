@@ -10,11 +10,11 @@ use super::super::wanted::comparable_in;
 use super::difference::{Difference, Gap, ShownValue, gaps};
 use super::fix::Fixes;
 use super::{Explanation, Fix, PlanContext, Supplier, SupplierKind, has_substituted};
-use crate::fidelity::divergences;
+use kustomize::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Made};
-use crate::kustomize::change::way_in;
-use crate::kustomize::node::PieceSource;
-use crate::kustomize::supplier::{Supply, SupplyKind, supplier};
+use kustomize::change::way_in;
+use kustomize::node::PieceSource;
+use kustomize::supplier::{Supply, SupplyKind, supplier};
 use crate::yaml::{self, Step};
 
 /// Explains the refusal of an object that a build renders.

@@ -5,7 +5,7 @@ use std::fmt;
 use model::RepoPath;
 use serde_json::Value;
 
-use crate::fidelity::Divergence;
+use kustomize::fidelity::Divergence;
 use crate::yaml::{self, FieldPath, Way};
 
 /// One field that a refusal is about.

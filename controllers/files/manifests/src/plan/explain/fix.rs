@@ -17,7 +17,7 @@ use super::rewrite::{Candidate, candidates};
 use super::trial::{Goal, Proposal, Trial};
 use super::{Case, Change, Fix, PlanContext};
 use crate::folder::{AcceptedFolder, Document};
-use crate::ignore;
+use model::ignore;
 use crate::placement::{Template, TypeKey};
 use crate::yaml;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use model::{FileTree, FolderPath, ReadError, RepoPath};
 
 use crate::folder::{Document, Folder};
-use crate::kustomize::{BuildError, Cache, Graph, Render, build_with, graph_with};
+use kustomize::{BuildError, Cache, Graph, Render, build_with, graph_with};
 
 /// One file's change, as the repository and the folder are before and after it.
 pub(super) struct FileTrial<'a> {

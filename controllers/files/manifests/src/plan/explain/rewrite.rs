@@ -5,7 +5,7 @@ use std::iter::once_with;
 use serde_json::Value;
 
 use super::{Case, other_version};
-use crate::fidelity::divergences;
+use kustomize::fidelity::divergences;
 use crate::yaml::{self, FieldPath, RepairKind, Step};
 
 /// A proposed file content, with a description of the change.

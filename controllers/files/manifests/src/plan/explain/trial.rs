@@ -13,7 +13,7 @@ use super::super::policy::{Mode, Policy};
 use super::PlanContext;
 use super::preserved::{FileTrial, RepositoryBuilds};
 use crate::folder::Folder;
-use crate::kustomize::overlay::Overlay;
+use kustomize::overlay::Overlay;
 
 /// A change that may resolve a refusal.
 pub(super) enum Proposal<'a> {

@@ -1,0 +1,11 @@
+//! Kubernetes clients for the control cluster and the source clusters.
+//!
+//! [`config`] builds a client from a kubeconfig, `transport` is the HTTP stack below it, and `rate_limit` throttles it.
+
+pub mod config;
+mod rate_limit;
+mod transport;
+
+pub use config::{OwnClusterError, fenced_own_client, own_client};
+pub use rate_limit::RateLimit;
+pub use transport::{ClientError, WriteFence};

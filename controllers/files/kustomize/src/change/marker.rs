@@ -1,0 +1,272 @@
+//! The comment that marks what we add to a person's kustomization or patch.
+//!
+//! Only what carries it is removed again when it is no longer needed. It ends the first line of a key or list item.
+//! Paths here start with the index of the document, and lead into an inline patch in the same way.
+
+use model::RepoPath;
+use serde_json::Value;
+
+use super::delta::Steps;
+use super::target::Written;
+use yaml::encoding;
+use crate::FILE_NAMES;
+use yaml::{FieldLines, FieldPath, Step};
+
+pub(super) const MARKER: &str = " # GitOps Reverser removes this when it is no longer needed";
+
+/// The keys that identify the items of merged lists, the most specific first.
+pub(super) const IDENTITY: [&str; 4] = ["mountPath", "containerPort", "port", "name"];
+
+pub(super) fn is_kustomization(file: &RepoPath) -> bool {
+    FILE_NAMES.contains(&file.file_name())
+}
+
+pub(super) fn path_of(written: &Written) -> Steps {
+    [&[Step::Item(written.document)], &written.way[..]].concat()
+}
+
+/// Marks the overrides that an edit has added to a kustomization.
+pub(super) fn mark_entries(before: &[u8], after: &mut Vec<u8>) {
+    update(before, after, |before, after| {
+        mark(before, after, |old, new| {
+            new_overrides(old, new, &marked_in(before))
+        })
+    });
+}
+
+/// Marks what an edit has added to a patch, which is the file or inline in it.
+pub(super) fn mark_patch(file: &RepoPath, before: &[u8], after: &mut Vec<u8>) {
+    update(before, after, |before, after| {
+        if !is_kustomization(file) {
+            return mark(before, after, additions);
+        }
+        let (old, mut new) = (documents(before), documents(after));
+        for path in inline_patches(&new) {
+            if let (Some(Value::String(old)), Some(Value::String(new))) =
+                (at(&old, &path), at_mut(&mut new, &path))
+                && let Some(marked) = mark(old, new, additions)
+            {
+                *new = marked;
+            }
+        }
+        yaml::edit(after, &[(0, &new[0])]).ok()
+    });
+}
+
+/// Returns the marked keys and items of a file.
+pub(super) fn marked(file: &RepoPath, text: &str) -> Vec<Steps> {
+    let mut found = marked_in(text);
+    if is_kustomization(file) && text.contains(MARKER) {
+        let documents = documents(text);
+        for path in inline_patches(&documents) {
+            let inner = at(&documents, &path)
+                .and_then(Value::as_str)
+                .unwrap_or_default();
+            found.extend(
+                marked_in(inner)
+                    .into_iter()
+                    .map(|inner| [&path[..], &inner].concat()),
+            );
+        }
+    }
+    found
+}
+
+/// Returns the documents of a file, with the inline patches of a kustomization parsed.
+pub(super) fn expanded(file: &RepoPath, text: &str) -> Value {
+    let mut all = documents(text);
+    for path in inline_patches(&all)
+        .iter()
+        .filter(|_| is_kustomization(file))
+    {
+        if let Some(patch) = at_mut(&mut all, path) {
+            *patch = documents(patch.as_str().unwrap_or_default());
+        }
+    }
+    all
+}
+
+pub(super) fn at<'v>(value: &'v Value, path: &[Step]) -> Option<&'v Value> {
+    path.iter().try_fold(value, |value, step| match step {
+        Step::Key(key) => value.get(key),
+        Step::Item(at) => value.get(*at),
+    })
+}
+
+fn at_mut<'v>(value: &'v mut Value, path: &[Step]) -> Option<&'v mut Value> {
+    super::text::find(value, path)
+}
+
+pub(super) fn children(value: &Value) -> Vec<(Step, &Value)> {
+    match value {
+        Value::Object(fields) => fields
+            .iter()
+            .map(|(key, it)| (Step::Key(key.clone()), it))
+            .collect(),
+        Value::Array(items) => items
+            .iter()
+            .enumerate()
+            .map(|(at, it)| (Step::Item(at), it))
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn documents(text: &str) -> Value {
+    yaml::values(text).unwrap_or_default().into()
+}
+
+fn inline_patches(documents: &Value) -> Vec<Steps> {
+    let key = |key: &str| Step::Key(key.to_owned());
+    let mut paths = Vec::new();
+    for (list, field) in [("patches", Some("patch")), ("patchesStrategicMerge", None)] {
+        for (item, _) in children(&documents[0][list]) {
+            paths.push(
+                [Step::Item(0), key(list), item]
+                    .into_iter()
+                    .chain(field.map(key))
+                    .collect(),
+            );
+        }
+    }
+    paths.retain(|path: &Steps| at(documents, path).is_some_and(Value::is_string));
+    paths
+}
+
+fn update(before: &[u8], after: &mut Vec<u8>, mark: impl FnOnce(&str, &str) -> Option<String>) {
+    let texts = encoding::decode(before).zip(encoding::decode(after));
+    if let Some(marked) = texts.and_then(|(before, after)| mark(&before, &after)) {
+        *after = marked.into_bytes();
+    }
+}
+
+/// Appends the marker to the selected additions. One that shares its line with a parent or sibling gets none.
+fn mark(
+    before: &str,
+    after: &str,
+    select: impl Fn(&Value, &Value) -> Vec<Steps>,
+) -> Option<String> {
+    let new = documents(after);
+    let mut paths = select(&documents(before), &new);
+    let own = marked_in(after);
+    paths.retain(|path| !own.iter().any(|own| path.starts_with(own)));
+    // JSON has no comments.
+    if paths.is_empty() || after.trim_start().starts_with('{') {
+        return None;
+    }
+    let index = FieldLines::read(after).ok()?;
+    let mut lines: Vec<String> = after.split_inclusive('\n').map(str::to_owned).collect();
+    for path in paths {
+        let number = line_of(&index, &path)?;
+        if first_in(&index, &new, number).is_some_and(|first| first == path) {
+            let line = lines.get_mut(usize::try_from(number).ok()?.checked_sub(1)?)?;
+            line.insert_str(line.trim_end_matches(['\r', '\n']).len(), MARKER);
+        }
+    }
+    Some(lines.concat()).filter(|text| documents(text) == new)
+}
+
+fn marked_in(text: &str) -> Vec<Steps> {
+    let index = text.contains(MARKER).then(|| FieldLines::read(text).ok());
+    let Some(index) = index.flatten() else {
+        return Vec::new();
+    };
+    let all = documents(text);
+    let lines = (1..)
+        .zip(text.lines())
+        .filter(|(_, line)| line.trim_end().ends_with(MARKER));
+    lines
+        .filter_map(|(number, _)| first_in(&index, &all, number))
+        .collect()
+}
+
+fn line_of(index: &FieldLines, path: &[Step]) -> Option<u32> {
+    let [Step::Item(document), field @ ..] = path else {
+        return None;
+    };
+    index.line_of(*document, &FieldPath::of_steps(field.to_vec()))
+}
+
+/// Returns the outermost key or item that starts in a line, unless a sibling starts there too.
+fn first_in(index: &FieldLines, documents: &Value, line: u32) -> Option<Steps> {
+    let mut path = Steps::new();
+    loop {
+        let starts = children(at(documents, &path)?)
+            .into_iter()
+            .filter_map(|(step, _)| {
+                let start = line_of(index, &[&path[..], std::slice::from_ref(&step)].concat())?;
+                (start <= line).then_some((start, step))
+            });
+        let mut starts: Vec<(u32, Step)> = starts.collect();
+        starts.sort();
+        let (start, step) = starts.pop()?;
+        path.push(step);
+        if start == line && path.len() > 1 {
+            return starts
+                .last()
+                .is_none_or(|(other, _)| *other != line)
+                .then_some(path);
+        }
+    }
+}
+
+/// Returns the outermost keys and items that are new.
+fn additions(old: &Value, new: &Value) -> Vec<Steps> {
+    let mut found = Vec::new();
+    for (step, value) in children(new) {
+        match counterpart(old, &step, value) {
+            None => found.push(vec![step]),
+            Some(old) => found.extend(
+                additions(old, value)
+                    .into_iter()
+                    .map(|rest| [vec![step.clone()], rest].concat()),
+            ),
+        }
+    }
+    found
+}
+
+/// Returns what a key or item was before. In doubt it finds one, so that nothing of a person is marked.
+fn counterpart<'v>(old: &'v Value, step: &Step, value: &Value) -> Option<&'v Value> {
+    let name = |item: &Value| match item {
+        Value::String(literal) => Some(Value::from(literal.split('=').next())),
+        _ => IDENTITY.iter().find_map(|key| item.get(key)).cloned(),
+    };
+    let in_place = at(old, std::slice::from_ref(step));
+    match (step, name(value)) {
+        (Step::Item(_), wanted @ Some(_)) => {
+            let mut candidates = in_place
+                .into_iter()
+                .chain(old.as_array().into_iter().flatten());
+            let unnamed = in_place.filter(|item| name(item).is_none());
+            candidates.find(|item| name(item) == wanted).or(unnamed)
+        }
+        _ => in_place,
+    }
+}
+
+/// Returns what is new in a kustomization and overrides a base.
+fn new_overrides(old: &Value, new: &Value, own: &[Steps]) -> Vec<Steps> {
+    let mut found = Vec::new();
+    for list in ["images", "replicas", "configMapGenerator"] {
+        for (item, entry) in children(&new[0][list]) {
+            if list == "configMapGenerator" && entry["behavior"] != "merge" {
+                continue;
+            }
+            let path = vec![Step::Item(0), Step::Key(list.to_owned()), item.clone()];
+            let Some(before) = counterpart(&old[0][list], &item, entry) else {
+                found.push(path);
+                continue;
+            };
+            // A person's pin stays theirs when it turns from a tag into a digest or back.
+            let is_pin = ["newTag", "digest"].iter().any(|key| {
+                let field = [&path[..], &[Step::Key((*key).to_owned())]].concat();
+                before.get(key).is_some() && !own.contains(&field)
+            });
+            let mut added = additions(before, entry);
+            added.retain(|rest| !is_pin || *rest == [Step::Key("newName".to_owned())]);
+            found.extend(added.into_iter().map(|rest| [path.clone(), rest].concat()));
+        }
+    }
+    found
+}

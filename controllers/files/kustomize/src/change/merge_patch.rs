@@ -1,0 +1,210 @@
+//! The content of an authored patch as a strategic merge.
+//!
+//! Kustomize puts a patch's list items before the others. To keep the order of containers, the patch also names those
+//! that must stay in front. If the base drops one of them, the API server rejects what is left of it. In other lists such
+//! a name would silently bring back an empty item.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value, json};
+
+use super::delta::{Delta, Difference, Item};
+use super::source::below;
+use crate::merge::merge_keys;
+use crate::node::Node;
+use yaml::Step;
+
+/// Adds differences of an object to a strategic-merge patch. Returns `None` if one is in a list without a merge key.
+pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>]) -> Option<Value> {
+    let mut lists = BTreeSet::new();
+    for delta in deltas {
+        let way = &delta.way[..];
+        let items = (0..way.len()).filter(|at| matches!(way[*at], Step::Item(_)));
+        lists.extend(items.map(|at| &way[..at]));
+        *slot(&mut patch, object, way)? = match &delta.difference {
+            Difference::Other(_, value) | Difference::Added(value) => Value::clone(value),
+            // Kustomize tracks names in annotations of its own, which a null would remove too.
+            Difference::Removed(all) if matches!(way, [Step::Key(top), Step::Key(key)] if top == "metadata" && key == "annotations") => {
+                all.fields()?
+                    .keys()
+                    .map(|key| (key.clone(), Value::Null))
+                    .collect()
+            }
+            Difference::Removed(_) => Value::Null,
+            Difference::Items(list, items) => {
+                lists.insert(way);
+                let known = slot(&mut patch, object, way)?.take();
+                with_items(known, (list.items()?, keys_of(object, way)?), items)?
+            }
+        };
+    }
+    lists.retain(|way| !is_env(way));
+    for way in lists {
+        let nodes = below(object, way)?.items()?;
+        let changed = deltas.iter().find_map(|delta| match &delta.difference {
+            Difference::Items(_, items) if delta.way == way => Some(items.clone()),
+            _ => None,
+        });
+        let wanted = changed.unwrap_or_else(|| (0..nodes.len()).map(Item::Kept).collect());
+        let list = List {
+            nodes,
+            keys: keys_of(object, way)?,
+            wanted,
+        };
+        list.keep_order(
+            slot(&mut patch, object, way)?.as_array_mut()?,
+            is_containers(way),
+        )?;
+    }
+    Some(patch)
+}
+
+/// Whether the differences only append to lists whose order matters. Operations do that without naming the other items.
+pub(super) fn only_appends(deltas: &[&Delta<'_>]) -> bool {
+    deltas.iter().all(|delta| match &delta.difference {
+        Difference::Items(list, items) if !is_env(&delta.way) => {
+            let old = (0..list.items().map_or(0, <[Node]>::len)).map(Item::Kept);
+            items.starts_with(&old.collect::<Vec<_>>())
+        }
+        _ => false,
+    })
+}
+
+fn is_containers(way: &[Step]) -> bool {
+    matches!(way, [.., Step::Key(key)] if key == "containers" || key == "initContainers")
+}
+
+fn is_env(way: &[Step]) -> bool {
+    matches!(way, [.., Step::Key(key)] if key == "env")
+}
+
+/// Returns the merge keys of the list at a path.
+fn keys_of(object: &Node, list: &[Step]) -> Option<&'static [String]> {
+    let text = |key: &str| object.get(key)?.as_str();
+    merge_keys(
+        text("apiVersion")?,
+        text("kind")?,
+        &[list, &[Step::Item(0)]].concat(),
+    )?
+    .pop()
+}
+
+/// Returns the fields that identify a list item; `None` if they must not be written.
+fn identity(item: &Node, keys: &[String]) -> Option<Map<String, Value>> {
+    let fields = keys.iter().filter_map(|key| Some((key, item.get(key)?)));
+    fields
+        .map(|(key, node)| (!node.is_opaque()).then(|| (key.clone(), node.to_value())))
+        .collect()
+}
+
+fn has_identity(item: &Value, identity: &Map<String, Value>) -> bool {
+    identity.iter().all(|(key, value)| item[key] == *value)
+}
+
+/// Returns the place in the patch for a path of the object, and creates what leads to it.
+fn slot<'p>(patch: &'p mut Value, object: &Node, way: &[Step]) -> Option<&'p mut Value> {
+    way.iter()
+        .enumerate()
+        .try_fold(patch, |slot, (depth, step)| match step {
+            Step::Key(key) => Some(
+                or_empty(slot, json!({}))
+                    .as_object_mut()?
+                    .entry(key)
+                    .or_insert(Value::Null),
+            ),
+            Step::Item(_) => {
+                let identity = identity(
+                    below(object, &way[..=depth])?,
+                    keys_of(object, &way[..depth])?,
+                )?;
+                let items = or_empty(slot, json!([])).as_array_mut()?;
+                let at = items.iter().position(|item| has_identity(item, &identity));
+                let at = at.unwrap_or(items.len());
+                if at == items.len() {
+                    items.push(Value::Object(identity));
+                }
+                items.get_mut(at)
+            }
+        })
+}
+
+fn or_empty(slot: &mut Value, empty: Value) -> &mut Value {
+    if slot.is_null() {
+        *slot = empty;
+    }
+    slot
+}
+
+/// Adds the new items to a list of the patch, and a directive for each removed one.
+fn with_items(
+    mut list: Value,
+    (nodes, keys): (&[Node], &[String]),
+    wanted: &[Item<'_>],
+) -> Option<Value> {
+    let patch = or_empty(&mut list, json!([])).as_array_mut()?;
+    for (at, node) in nodes.iter().enumerate() {
+        if !wanted.contains(&Item::Kept(at)) {
+            let mut removal = identity(node, keys)?;
+            if patch.iter().any(|item| has_identity(item, &removal)) {
+                // The patch changes the item, and that is not ours to drop.
+                return None;
+            }
+            removal.insert("$patch".to_owned(), "delete".into());
+            patch.push(Value::Object(removal));
+        }
+    }
+    patch.extend(wanted.iter().filter_map(|item| match item {
+        Item::New(value) => Some(Value::clone(value)),
+        Item::Kept(_) => None,
+    }));
+    Some(list)
+}
+
+/// A rendered list and its desired items.
+struct List<'l> {
+    nodes: &'l [Node],
+    keys: &'l [String],
+    wanted: Vec<Item<'l>>,
+}
+
+impl List<'_> {
+    /// Sorts the patch's items, and adds those that must stay in front of them if it may.
+    fn keep_order(&self, patch: &mut Vec<Value>, may_add: bool) -> Option<()> {
+        let mut identities = Vec::new();
+        let mut in_patch = Vec::new();
+        for item in &self.wanted {
+            let identity = match item {
+                Item::Kept(at) => identity(&self.nodes[*at], self.keys)?,
+                Item::New(value) => value.as_object()?.clone(),
+            };
+            in_patch.push(patch.iter().find(|it| has_identity(it, &identity)));
+            identities.push(identity);
+        }
+        let needed = if may_add {
+            self.in_front(&in_patch)
+        } else {
+            BTreeSet::new()
+        };
+        let mut sorted: Vec<Value> = Vec::new();
+        for (at, (item, identity)) in in_patch.into_iter().zip(identities).enumerate() {
+            sorted.extend(
+                item.cloned()
+                    .or_else(|| needed.contains(&at).then_some(identity.into())),
+            );
+        }
+        patch.retain(|item| !sorted.contains(item));
+        patch.splice(..0, sorted);
+        Some(())
+    }
+
+    /// Returns the desired items up to the last one that is in the patch or moves.
+    fn in_front(&self, in_patch: &[Option<&Value>]) -> BTreeSet<usize> {
+        let is_placed = |at: &usize| {
+            in_patch[*at].is_some()
+                || matches!(self.wanted[*at..], [Item::Kept(one), Item::Kept(next), ..] if one > next)
+        };
+        (0..self.wanted.len())
+            .rfind(is_placed)
+            .map_or_else(BTreeSet::new, |last| (0..=last).collect())
+    }
+}

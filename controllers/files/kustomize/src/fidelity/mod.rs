@@ -1,0 +1,16 @@
+//! Values that differ between Git and the cluster without anybody having changed them.
+//!
+//! If Git has a `${…}` that the live object does not contain literally, the applier substitutes it. Such a field is
+//! never overwritten, because that would replace a shared template with one cluster's value: `tokens` finds these
+//! fields. `mask` treats them as patterns, as well as content hashes and values that a build cannot know. The
+//! `references` that secret injectors replace count as tokens.
+
+mod mask;
+mod pattern;
+mod references;
+mod tokens;
+
+pub use mask::{keep_derived, keep_rendered, keep_tokens};
+pub use pattern::matches_template;
+pub use tokens::{Divergence, divergences, has_variable};
+pub use tokens::{has_reference, has_token_at};
