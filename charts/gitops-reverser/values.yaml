@@ -242,7 +242,7 @@ servers:
     port: 9292
 
 attribution:
-  # -- Set commit authors from audit events. See docs/attribution.md.
+  # -- Set commit authors from audit events. See docs/guides/attribution.md.
   enabled: false
   transport: redis
   ttl: 10m

@@ -31,13 +31,13 @@ fn page(kind: &str) -> Page {
         "GitProvider" => page(
             include_str!("../samples/gitprovider.yaml"),
             &[],
-            &["credentials", "commit-signing", "security"],
+            &["guides/credentials", "guides/commit-signing", "operations/security"],
         ),
-        "GitBranch" => page(include_str!("../samples/gitbranch.yaml"), &[C::JournalWritten], &["security"]),
+        "GitBranch" => page(include_str!("../samples/gitbranch.yaml"), &[C::JournalWritten], &["operations/security"]),
         "KubeProvider" => page(
             include_str!("../samples/kubeprovider.yaml"),
             &[C::Validated, C::AuditFactsReceived, C::CommitRequestsServed],
-            &["attribution", "security"],
+            &["guides/attribution", "operations/security"],
         ),
         "GitTarget" => page(
             include_str!("../samples/gittarget.yaml"),
@@ -46,33 +46,33 @@ fn page(kind: &str) -> Page {
                 C::SourceClusterReachable, C::GitPathAccepted, C::LayoutResolved, C::StreamsRunning,
                 C::RenderMatchesLive, C::ApplierClaimReady, C::DeletionsObserved, C::AppliersObserved,
             ],
-            &["placement", "kustomize", "encryption", "commit-messages"],
+            &["guides/placement", "guides/kustomize", "guides/encryption", "guides/commit-messages"],
         ),
         "WatchRule" => page(
             include_str!("../samples/watchrule.yaml"),
             &[C::GitTargetReady, C::SourceNamespaceAuthorized, C::ResourcesResolved, C::StreamsRunning],
-            &["content", "security"],
+            &["reference/content", "operations/security"],
         ),
         "ClusterWatchRule" => page(
             include_str!("../samples/clusterwatchrule.yaml"),
             &[C::GitTargetReady, C::ResourcesResolved, C::StreamsRunning],
-            &["content", "security"],
+            &["reference/content", "operations/security"],
         ),
-        "GitReceiver" => page(include_str!("../samples/gitreceiver.yaml"), &[], &["push-receiver"]),
+        "GitReceiver" => page(include_str!("../samples/gitreceiver.yaml"), &[], &["guides/push-receiver"]),
         "CommitRequest" => page(
             include_str!("../samples/commitrequest.yaml"),
             &[C::Pushed, C::Applied],
-            &["commit-requests", "commit-messages"],
+            &["guides/commit-requests", "guides/commit-messages"],
         ),
         "FluxClaim" => page(
             include_str!("../samples/fluxclaim.yaml"),
             &[C::Configured, C::InControl, C::Applied],
-            &["flux", "applier-claims"],
+            &["guides/flux", "guides/applier-claims"],
         ),
         "ArgoCDClaim" => page(
             include_str!("../samples/argocdclaim.yaml"),
             &[C::Configured, C::InControl, C::Applied],
-            &["argocd", "applier-claims"],
+            &["guides/argocd", "guides/applier-claims"],
         ),
         _ => unreachable!("{kind} needs a reference page"),
     }
@@ -90,7 +90,10 @@ fn render(kind: &Kind) -> String {
     let links: Vec<String> = page
         .see_also
         .iter()
-        .map(|name| format!("[{}](../{name}.md)", name.replace('-', " ")))
+        .map(|page| {
+            let title = page.rsplit('/').next().unwrap_or(page).replace('-', " ");
+            format!("[{title}](../{page}.md)")
+        })
         .collect();
     let mut lines = vec![
         "<!-- Generated from crds/src and crds/samples by `cargo xtask generate`. -->".to_owned(),
@@ -117,7 +120,7 @@ fn render(kind: &Kind) -> String {
     ];
     let all = summary.iter().chain(page.conditions);
     lines.extend(all.map(|type_| format!("| `{type_}` | {} |", type_.description())));
-    lines.push("\n[Troubleshooting](../troubleshooting.md) explains every reason.".to_owned());
+    lines.push("\n[Troubleshooting](../operations/troubleshooting.md) explains every reason.".to_owned());
     lines.join("\n") + "\n"
 }
 

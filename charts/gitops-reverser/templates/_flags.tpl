@@ -1,4 +1,4 @@
-{{/* Every setting of the operator as one flag, in the order of docs/flags.md. */}}
+{{/* Every setting of the operator as one flag, in the order of docs/reference/flags.md. */}}
 {{- define "gitops-reverser.flags" -}}
 {{- $manager := .Values.controllerManager -}}
 {{- $audit := .Values.servers.audit -}}

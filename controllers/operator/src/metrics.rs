@@ -36,7 +36,7 @@ const CERTIFICATE_EXPIRY: FamilySpec<1> = FamilySpec {
     name: "certificate_expiry_timestamp_seconds",
     labels: ["server"],
     meaning: "When the serving certificate of a listener (`api`, `metrics`, `audit`) expires; absent for the self-signed one of metrics.",
-    act: "It is less than a week away: the certificate is not being renewed; see docs/certificates.md.",
+    act: "It is less than a week away: the certificate is not being renewed; see docs/operations/certificates.md.",
 };
 
 /// The metrics of all crates, during registration.

@@ -6,7 +6,7 @@ use crate::generated::repository;
 
 #[test]
 fn troubleshooting_has_a_row_for_every_reason() {
-    let path = repository().join("docs/troubleshooting.md");
+    let path = repository().join("docs/operations/troubleshooting.md");
     let page = std::fs::read_to_string(path).expect("the page exists");
     let first_cells: String = page
         .lines()
@@ -19,6 +19,6 @@ fn troubleshooting_has_a_row_for_every_reason() {
         .collect();
     assert!(
         missing.is_empty(),
-        "add these reasons to docs/troubleshooting.md: {missing:?}"
+        "add these reasons to docs/operations/troubleshooting.md: {missing:?}"
     );
 }

@@ -144,8 +144,8 @@ fn documents() -> Result<Vec<Generated>> {
         content,
     };
     Ok(vec![
-        page("docs/flags.md", operator::docs::flags()),
-        page("docs/metrics.md", operator::docs::metrics()?),
+        page("docs/reference/flags.md", operator::docs::flags()),
+        page("docs/reference/metrics.md", operator::docs::metrics()?),
         page(views::PATH, views::page()?),
     ])
 }

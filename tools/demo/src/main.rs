@@ -233,7 +233,7 @@ fn play<C: Cluster>(
             "Authors come from the API server's audit webhook, which the demo does not set up in your",
         );
         say(&format!(
-            "cluster (see docs/attribution.md). So {} commits.",
+            "cluster (see docs/guides/attribution.md). So {} commits.",
             checks::AUTHOR
         ));
     }

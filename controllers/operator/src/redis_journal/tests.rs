@@ -166,7 +166,7 @@ fn delivery(kind: &str) -> Delivery {
 #[test]
 fn a_new_leader_gets_the_unsettled_writes_and_the_old_one_is_shut_out() {
     let redis = Redis::start().unwrap();
-    // The permissions that docs/journal.md lists.
+    // The permissions that docs/operations/journal.md lists.
     let user = format!(
         "ACL SETUSER journal on >{PASSWORD} ~test:journal:* +eval +hget +hgetall +hset +hdel +del +expire"
     );

@@ -21,13 +21,13 @@ fn check(path: &str, content: &str) {
 
 #[test]
 fn the_page_about_flags_is_current() {
-    check("docs/flags.md", &operator::docs::flags());
+    check("docs/reference/flags.md", &operator::docs::flags());
 }
 
 #[test]
 fn the_page_about_metrics_is_current() {
     let page = operator::docs::metrics().expect("every family can be registered");
-    check("docs/metrics.md", &page);
+    check("docs/reference/metrics.md", &page);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The direction of dependencies, read from `cargo metadata`. `docs/architecture.md` says why.
+//! The direction of dependencies, read from `cargo metadata`. `docs/contributing/architecture.md` says why.
 
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
@@ -280,7 +280,7 @@ fn only_the_edges_use_a_kubernetes_client() {
 
 #[test]
 fn the_document_draws_every_allowed_edge_and_no_other() {
-    let text = std::fs::read_to_string(root().join("docs/architecture.md")).unwrap();
+    let text = std::fs::read_to_string(root().join("docs/contributing/architecture.md")).unwrap();
     let drawn: BTreeSet<(&str, &str)> = text
         .lines()
         .flat_map(|line| line.split(';'))

@@ -1,4 +1,4 @@
-//! Checks that `docs/dependencies.md` lists exactly the crates in use.
+//! Checks that `docs/contributing/dependencies.md` lists exactly the crates in use.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ fn root() -> PathBuf {
 
 #[test]
 fn every_dependency_is_listed_and_every_listed_one_is_used() {
-    let page = std::fs::read_to_string(root().join("docs/dependencies.md")).unwrap();
+    let page = std::fs::read_to_string(root().join("docs/contributing/dependencies.md")).unwrap();
     let listed: BTreeSet<String> = rows(&page)
         .flat_map(|cell| {
             cell.split(',')

@@ -69,7 +69,7 @@ pub(super) fn newcomer(draft: &mut Draft<'_>, kind: Kind) -> Value {
     draft.arrives(&value)
 }
 
-/// The built-in path, as `docs/placement.md` describes it.
+/// The built-in path, as `docs/guides/placement.md` describes it.
 pub(super) fn built_in(value: &Value) -> RepoPath {
     let id = id_of(value);
     let namespace = id

@@ -12,7 +12,7 @@ use differential::kustomize::tally::are_equal;
 use differential::kustomize::unusual::{Variant, folders, variants};
 use serde_json::Value;
 
-const MANUAL: &str = include_str!("../../../../docs/kustomize.md");
+const MANUAL: &str = include_str!("../../../../docs/guides/kustomize.md");
 
 /// A part of each refusal of what kustomize builds, and the words with which the manual lists it.
 const LISTED: &[(&str, &str)] = &[

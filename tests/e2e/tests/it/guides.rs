@@ -9,9 +9,9 @@ use testkit::{Access, GitServer, Repository, SshServer, Workbench, wait};
 
 use crate::manual::example;
 
-const CREDENTIALS: &str = include_str!("../../../../docs/credentials.md");
-const SIGNING: &str = include_str!("../../../../docs/commit-signing.md");
-const MESSAGES: &str = include_str!("../../../../docs/commit-messages.md");
+const CREDENTIALS: &str = include_str!("../../../../docs/guides/credentials.md");
+const SIGNING: &str = include_str!("../../../../docs/guides/commit-signing.md");
+const MESSAGES: &str = include_str!("../../../../docs/guides/commit-messages.md");
 
 /// Somebody with a terminal and a running operator.
 struct Reader {
@@ -47,7 +47,7 @@ impl Reader {
         assert!(output.status.success(), "{lines}{output:?}");
     }
 
-    /// Applies a provider, and mirrors an edit through it with the target of `docs/commit-messages.md`.
+    /// Applies a provider, and mirrors an edit through it with the target of `docs/guides/commit-messages.md`.
     fn mirrors(&self, provider: &str, name: &str, to: &Repository) {
         let admin = &self.stage.admin;
         admin.apply(provider).unwrap();

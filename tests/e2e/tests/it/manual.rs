@@ -8,9 +8,9 @@ use anyhow::{Result, ensure};
 use e2e::stage::{GIT_PASSWORD, GIT_USER};
 use testkit::{Kubeconfig, Workbench, tools};
 
-pub(crate) const ATTRIBUTION: &str = include_str!("../../../../docs/attribution.md");
-pub(crate) const INSTALL: &str = include_str!("../../../../docs/install.md");
-pub(crate) const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
+pub(crate) const ATTRIBUTION: &str = include_str!("../../../../docs/guides/attribution.md");
+pub(crate) const INSTALL: &str = include_str!("../../../../docs/start/install.md");
+pub(crate) const TUTORIAL: &str = include_str!("../../../../docs/start/tutorial.md");
 
 /// Returns the code blocks of one language.
 pub(crate) fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {

@@ -12,7 +12,7 @@ use crate::repository;
 
 pub(super) const PATH: &str = "tools/codegen/released-names.txt";
 const CHART_SCHEMA: &str = "charts/gitops-reverser/values.schema.json";
-const HEADER: &str = "# Every name that users may depend on; see docs/upgrading.md. `cargo xtask generate` adds lines. Never remove one.\n";
+const HEADER: &str = "# Every name that users may depend on; see docs/operations/upgrading.md. `cargo xtask generate` adds lines. Never remove one.\n";
 
 type Names = BTreeSet<String>;
 

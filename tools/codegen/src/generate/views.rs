@@ -27,7 +27,7 @@ pub(super) fn page() -> Result<String> {
         "<!-- Generated from apiserver/views by `cargo xtask generate`. -->".to_owned(),
         "# Views\n".to_owned(),
         format!(
-            "The computed kinds of `{}`. All are namespaced. [Views](../views.md) explains how to use them.",
+            "The computed kinds of `{}`. All are namespaced. [Views](../guides/views.md) explains how to use them.",
             group.group_version()
         ),
     ];

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use testkit::{Workbench, tools};
 
 const CASES: &str = include_str!("alerts.yaml");
-const METRICS: &str = include_str!("../../../../../docs/metrics.md");
-const MANUAL: &str = include_str!("../../../../../docs/monitoring.md");
+const METRICS: &str = include_str!("../../../../../docs/reference/metrics.md");
+const MANUAL: &str = include_str!("../../../../../docs/operations/monitoring.md");
 
 /// The words of PromQL that the queries use, and the labels that Prometheus adds.
 const NOT_OURS: &str = "absent by histogram_quantile label_replace label_values max min rate sum time topk \
@@ -143,7 +143,7 @@ fn every_query_names_documented_metrics_and_labels() {
                 || NOT_OURS.split_whitespace().any(|word| word == name)
                 || query.contains(&format!(r#""{name}", "$1""#))
                 || metrics.iter().all(|labels| labels.contains(name));
-            assert!(is_known, "{name} is not in docs/metrics.md: {query}");
+            assert!(is_known, "{name} is not in docs/reference/metrics.md: {query}");
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::manual::{ATTRIBUTION, INSTALL, blocks, example};
 use crate::tutorial;
 
 const README: &str = include_str!("../../../../../README.md");
-const UPGRADING: &str = include_str!("../../../../../docs/upgrading.md");
+const UPGRADING: &str = include_str!("../../../../../docs/operations/upgrading.md");
 
 const ADMIN: &str = "kubernetes-super-admin";
 

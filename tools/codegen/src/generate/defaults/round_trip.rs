@@ -27,9 +27,9 @@ const ALLOCATED: [&str; 6] = [
     "template.generation",
 ];
 
-/// Fields of objects that come back otherwise after some edit, as `docs/limits.md` says. Each has to, or leave this list.
+/// Fields of objects that come back otherwise after some edit, as `docs/reference/limits.md` says. Each has to, or leave this list.
 const LIMITS: [(&str, &str); 6] = [
-    // The order of variables alone is no difference; see `docs/kustomize.md`.
+    // The order of variables alone is no difference; see `docs/guides/kustomize.md`.
     (
         "deployments/web",
         "/spec/template/spec/containers/0/env/0/name is Some(String(\"EMPTY\"))",
