@@ -120,7 +120,9 @@ fn render(kind: &Kind) -> String {
     ];
     let all = summary.iter().chain(page.conditions);
     lines.extend(all.map(|type_| format!("| `{type_}` | {} |", type_.description())));
-    lines.push("\n[Troubleshooting](../operations/troubleshooting.md) explains every reason.".to_owned());
+    lines.push(
+        "\n[Troubleshooting](../operations/troubleshooting.md) explains every reason.".to_owned(),
+    );
     lines.join("\n") + "\n"
 }
 

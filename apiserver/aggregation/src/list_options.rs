@@ -5,7 +5,7 @@ use std::time::Duration;
 use url::form_urlencoded;
 
 use crate::paging::Continue;
-use crate::selector::{FieldSelector, LabelSelector};
+use crate::selector::{FieldSelector, LabelSelector, parse_labels};
 use crate::status::{Cause, Status};
 
 /// The parsed and validated query of a get, list or watch.
@@ -99,7 +99,7 @@ impl ListOptions {
         let positive = |name: &str| get(name).parse::<u64>().ok().filter(|number| *number > 0);
         let flag = |name: &str| truth(present(name), get(name));
         Ok(Self {
-            labels: LabelSelector::parse(get("labelSelector"))
+            labels: parse_labels(get("labelSelector"))
                 .map_err(|error| Status::bad_request(error.to_string()))?,
             fields: FieldSelector::parse(get("fieldSelector"))
                 .map_err(|error| Status::bad_request(error.to_string()))?,

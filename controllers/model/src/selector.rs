@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use label_selector::is_label_value;
+pub use label_selector::{LabelSelector, is_label_key};
 use serde::{Deserialize, Serialize};
 
 /// A selector that Kubernetes would not parse.
@@ -38,25 +40,7 @@ impl Selector {
 
     /// Returns whether an object with these labels is selected.
     pub fn matches<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
-        let mut is_in_set = false;
-        let terms = self.0.split(|character| {
-            is_in_set = (is_in_set || character == '(') && character != ')';
-            character == ',' && !is_in_set
-        });
-        let is_among = |key: &str, values: &str| {
-            let mut values = values.trim_end_matches(')').split(',');
-            label(key).is_some_and(|value| values.any(|listed| listed == value))
-        };
-        terms.filter(|term| !term.is_empty()).all(|term| {
-            if let Some((key, values)) = term.split_once(" notin (").or(term.split_once("!=")) {
-                !is_among(key, values)
-            } else if let Some((key, values)) = term.split_once(" in (").or(term.split_once('=')) {
-                is_among(key, values)
-            } else {
-                term.strip_prefix('!')
-                    .map_or(label(term).is_some(), |key| label(key).is_none())
-            }
-        })
+        LabelSelector::parse(&self.0).is_ok_and(|selector| selector.matches_with(label))
     }
 
     /// Returns the text for the `labelSelector` parameter.
@@ -120,27 +104,6 @@ fn term(key: &str, operator: &str, values: &[String]) -> Result<String, InvalidS
     }
 }
 
-/// Returns whether Kubernetes takes the text as the key of a label.
-pub fn is_label_key(key: &str) -> bool {
-    let (prefix, name) = match key.split_once('/') {
-        Some((prefix, name)) => (Some(prefix), name),
-        None => (None, key),
-    };
-    let prefix_ok = prefix.is_none_or(|prefix| {
-        !prefix.is_empty()
-            && prefix.len() <= 253
-            && prefix.split('.').all(|label| {
-                !label.is_empty()
-                    && !label.starts_with('-')
-                    && !label.ends_with('-')
-                    && label
-                        .bytes()
-                        .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-            })
-    });
-    prefix_ok && !name.is_empty() && is_label_text(name)
-}
-
 fn check_key(key: &str) -> Result<(), InvalidSelector> {
     if is_label_key(key) {
         Ok(())
@@ -150,20 +113,11 @@ fn check_key(key: &str) -> Result<(), InvalidSelector> {
 }
 
 fn check_value(value: &str) -> Result<(), InvalidSelector> {
-    if is_label_text(value) {
+    if is_label_value(value) {
         Ok(())
     } else {
         Err(InvalidSelector(format!("{value:?} is not a label value")))
     }
-}
-
-/// The grammar that label names and values share; only a value may be empty.
-fn is_label_text(text: &str) -> bool {
-    let edge = |c: char| c.is_ascii_alphanumeric();
-    text.len() <= 63
-        && text.chars().all(|c| edge(c) || "-_.".contains(c))
-        && text.chars().next().is_none_or(edge)
-        && text.chars().last().is_none_or(edge)
 }
 
 #[cfg(test)]

@@ -59,18 +59,7 @@ impl ConsumerNamespaces {
 
 /// A label selector for the control cluster's Namespaces, evaluated locally.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NamespaceSelector {
-    requirements: Vec<LabelRequirement>,
-    text: Selector,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum LabelRequirement {
-    In(String, BTreeSet<String>),
-    NotIn(String, BTreeSet<String>),
-    Exists(String),
-    DoesNotExist(String),
-}
+pub struct NamespaceSelector(Selector);
 
 impl NamespaceSelector {
     /// Builds a selector from `matchLabels` and `matchExpressions`.
@@ -88,56 +77,18 @@ impl NamespaceSelector {
                     .to_owned(),
             ));
         }
-        let labels = match_labels
-            .iter()
-            .map(|(key, value)| LabelRequirement::In(key.clone(), BTreeSet::from([value.clone()])));
-        let expressions = match_expressions
-            .iter()
-            .map(LabelRequirement::from_expression);
-        let requirements = labels
-            .map(Ok)
-            .chain(expressions)
-            .collect::<Result<_, _>>()?;
-        Ok(Self { requirements, text })
+        Ok(Self(text))
     }
 
     /// Returns whether all requirements hold for the labels.
     pub fn matches(&self, labels: &Labels) -> bool {
-        self.requirements
-            .iter()
-            .all(|requirement| requirement.holds(labels))
+        self.0.matches(|key| labels.get(key).map(String::as_str))
     }
 }
 
 impl fmt::Display for NamespaceSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.text.fmt(f)
-    }
-}
-
-impl LabelRequirement {
-    fn from_expression(expression: &Requirement) -> Result<Self, InvalidSelector> {
-        let key = expression.key.clone();
-        let values = || expression.values.iter().cloned().collect();
-        match expression.operator.as_str() {
-            "In" => Ok(Self::In(key, values())),
-            "NotIn" => Ok(Self::NotIn(key, values())),
-            "Exists" => Ok(Self::Exists(key)),
-            "DoesNotExist" => Ok(Self::DoesNotExist(key)),
-            other => Err(InvalidSelector(format!(
-                "operator {other:?} on {key:?} is none of In, NotIn, Exists, DoesNotExist"
-            ))),
-        }
-    }
-
-    /// Follows Kubernetes: a missing label satisfies `NotIn`.
-    fn holds(&self, labels: &Labels) -> bool {
-        match self {
-            Self::In(key, values) => labels.get(key).is_some_and(|value| values.contains(value)),
-            Self::NotIn(key, values) => labels.get(key).is_none_or(|value| !values.contains(value)),
-            Self::Exists(key) => labels.contains_key(key),
-            Self::DoesNotExist(key) => !labels.contains_key(key),
-        }
+        self.0.fmt(f)
     }
 }
 

@@ -22,8 +22,8 @@ mod sources;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
-use std::process::ExitCode;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::str::FromStr;
 use std::{env, fs};
 

@@ -5,7 +5,6 @@
 //! how long to wait for a competing fact, and competing facts of different users name nobody.
 
 use crate::fact::{Action, Fact, Micros, SECOND, whole_second};
-use crate::labels::selects;
 use crate::query::{Manager, Observed, Query};
 
 /// Allowance for clock skew and watch latency where the API server's clock is compared with ours.
@@ -181,7 +180,10 @@ fn may_concern(query: &Query, fact: &Fact) -> bool {
             Observed::Removal {
                 labels, created_at, ..
             },
-        ) => selects(selector, labels) && created_at.is_none_or(|at| at <= fact.started_at),
+        ) => {
+            model::selector::LabelSelector::parse(selector).is_ok_and(|it| it.matches(labels))
+                && created_at.is_none_or(|at| at <= fact.started_at)
+        }
         _ => false,
     }
 }

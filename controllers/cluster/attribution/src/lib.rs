@@ -11,7 +11,6 @@ mod evidence;
 mod fact;
 mod index;
 mod json;
-mod labels;
 mod metrics;
 mod parameters;
 mod query;

@@ -10,8 +10,8 @@ use kube::config::{
     AuthInfo, Cluster, Config, InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError,
 };
 
-use crate::transport::{self, ClientError, WriteFence};
 use crate::rate_limit::RateLimit;
+use crate::transport::{self, ClientError, WriteFence};
 
 /// The error message for a kubeconfig with a proxy.
 pub const NAMES_A_PROXY: &str = "its cluster has proxy-url, and clusters are not reached through a proxy; remove it and set server to an address that can be reached directly";
@@ -239,10 +239,7 @@ mod tests {
         let path = folder.path().join("kubeconfig");
         std::fs::write(&path, kubeconfig).unwrap();
         let child = std::process::Command::new(std::env::current_exe().unwrap())
-            .args([
-                "--exact",
-                "config::tests::in_an_environment_of_its_own",
-            ])
+            .args(["--exact", "config::tests::in_an_environment_of_its_own"])
             .arg("--nocapture")
             .env(CHILD, "1")
             .env("HTTPS_PROXY", proxy)

@@ -61,7 +61,6 @@ mod replacements;
 mod replicas;
 mod reuse;
 mod scalar;
-mod selector;
 mod settings;
 pub mod supplier;
 mod survey;
@@ -96,13 +95,13 @@ pub(crate) use parse::FILE_NAMES;
 pub use reach::AppliedPath;
 pub(crate) use written_names::Affixes;
 
-use yaml::position::Position;
 use build::Builder;
 use graph::spelled;
 use issue::location;
 use load::Loader;
 use node::Node;
 use partial::Basis;
+use yaml::position::Position;
 
 /// The output of a build.
 #[derive(Debug, Clone)]

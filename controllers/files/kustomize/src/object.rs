@@ -1,7 +1,7 @@
 //! Objects during a build, and their identities.
 
 use super::node::{FileId, Node};
-use yaml::{FieldPath};
+use yaml::FieldPath;
 
 /// Kustomize's identity of an object at one stage of a build.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::node::{Content, Node, Supplier};
 use super::object::Object;
-use yaml::{Kind};
+use yaml::Kind;
 
 /// One operation of a patch.
 #[derive(Debug, Clone, PartialEq)]

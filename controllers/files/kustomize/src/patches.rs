@@ -17,8 +17,8 @@ use super::object::{Id, Object, Step, Way};
 use super::opaque::Unrendered;
 use super::operations::Operation;
 use super::parse::{Expression, PatchField, Target};
-use super::selector::Selector;
 use super::{operations, pairs};
+use model::selector::LabelSelector;
 
 /// Patches some objects, one file after the other. `open` is given if there are objects that are not rendered.
 pub(crate) fn patch(
@@ -207,7 +207,11 @@ impl Target {
     /// Whether its selectors match the labels and annotations of an object.
     pub(crate) fn has_labels_of(&self, object: &Object) -> bool {
         let pairs = |key: &str| object.metadata(key).and_then(Node::fields);
-        self.labels.is_match(pairs("labels")) && self.annotations.is_match(pairs("annotations"))
+        let value = |field, key: &str| pairs(field)?.get(key).map(label_value);
+        self.labels.matches_with(|key| value("labels", key))
+            && self
+                .annotations
+                .matches_with(|key| value("annotations", key))
     }
 
     pub(crate) fn has_id(&self) -> bool {
@@ -222,7 +226,7 @@ impl Target {
     }
 
     pub(crate) fn has_selector(&self) -> bool {
-        self.labels != Selector::default() || self.annotations != Selector::default()
+        self.labels != LabelSelector::default() || self.annotations != LabelSelector::default()
     }
 
     /// Whether it spells out a kind and a name.
@@ -510,4 +514,13 @@ fn apply_operations<'o>(
         }
     }
     Ok(has_renamed)
+}
+
+/// Returns a value of any type as the string that a selector compares.
+fn label_value(node: &Node) -> String {
+    match node.as_str() {
+        Some(text) => text.to_owned(),
+        None if node.is_null() => String::new(),
+        None => node.to_value().to_string(),
+    }
 }

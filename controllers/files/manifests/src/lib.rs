@@ -15,8 +15,8 @@ pub mod placement;
 pub mod plan;
 pub mod preview;
 
-pub use kustomize::fidelity::{has_reference, has_token_at};
 pub use folder::{Folder, TypeCatalog};
+pub use kustomize::fidelity::{has_reference, has_token_at};
 pub use placement::Placement;
 pub use plan::{
     DecidedActions, Decision, Encryption, EncryptionContext, FileContent, FileEdit, FolderVerdict,

@@ -9,9 +9,9 @@ use std::ops::Range;
 use model::{Content, FileEntry, FileTree, ReadError, ResourceId};
 use similar::{ChangeTag, TextDiff};
 
-use yaml::encoding::as_utf8;
 use crate::folder::Folder;
 use crate::plan::{FileContent, FileEdit, Policy};
+use yaml::encoding::as_utf8;
 
 /// How many unchanged lines are shown around a change, at most.
 const CONTEXT: usize = 3;

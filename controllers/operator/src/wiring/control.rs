@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use reconcilers::{KubeConfigPolicy, Reconcilers, Stop};
 use client::WriteFence;
+use reconcilers::{KubeConfigPolicy, Reconcilers, Stop};
 use repository::{Limits, ProxyPolicy};
 use status_store::DirectoryWriter;
 use supervisor::{Supervisor, SupervisorHandle};

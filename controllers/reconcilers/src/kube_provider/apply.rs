@@ -9,13 +9,13 @@ use super::Memory;
 use super::decide::Decision;
 use super::kubeconfig::KubeConfigError;
 use super::observe::{Connection, Observed};
+use crate::applier_claim;
 use crate::context::{Context, places};
 use crate::failure::Failure;
 use crate::kind::Next;
-use client::RateLimit;
 use crate::routes::Wake;
 use crate::status::{self, Outcome};
-use crate::applier_claim;
+use client::RateLimit;
 
 /// Creates the client for a new connection, so that an unusable kubeconfig is detected before the status is decided. No
 /// connection is opened.

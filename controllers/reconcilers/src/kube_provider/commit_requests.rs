@@ -19,8 +19,8 @@ use crate::context::{Context, Stores, kube_provider_of};
 use crate::convert::conditions;
 use crate::follow::Change;
 use crate::place::NamespacedName;
-use client::RateLimit;
 use crate::routes::{Wake, owner_changed};
+use client::RateLimit;
 
 /// The longest time for one check of a cluster.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(15);

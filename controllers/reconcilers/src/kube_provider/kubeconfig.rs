@@ -3,8 +3,8 @@
 use crds::conditions::Reason;
 use kube::config::{AuthInfo, Cluster, Kubeconfig};
 
-use client::ClientError;
 use crate::settings::KubeConfigPolicy;
+use client::ClientError;
 
 /// Why a kubeconfig is rejected. Messages contain field names, never values.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

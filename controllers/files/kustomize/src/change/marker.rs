@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::delta::Steps;
 use super::target::Written;
-use yaml::encoding;
 use crate::FILE_NAMES;
+use yaml::encoding;
 use yaml::{FieldLines, FieldPath, Step};
 
 pub(super) const MARKER: &str = " # GitOps Reverser removes this when it is no longer needed";

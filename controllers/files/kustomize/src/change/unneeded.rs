@@ -11,12 +11,12 @@ use super::delta::Steps;
 use super::marker::{self, IDENTITY, at, children};
 use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
 use super::{Changed, DesiredChange, in_place, position, text};
-use yaml::encoding;
 use crate::load::Loader;
 use crate::overlay::Overlay;
 use crate::register::comments;
 use crate::{BuildError, Cache, Render, build_with};
 use yaml::Step;
+use yaml::encoding;
 
 /// Removes what is no longer needed from the changed files.
 pub(super) fn remove(

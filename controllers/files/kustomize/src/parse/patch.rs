@@ -5,7 +5,7 @@ use super::expression::Expression;
 use super::reader::{Field, Reader, as_text, is_null};
 use crate::issue::{Feature, Issue};
 use crate::lines::offset;
-use crate::selector::Selector;
+use model::selector::LabelSelector;
 use yaml::{Kind, Step, Style};
 
 /// An entry of a list of patches.
@@ -103,8 +103,8 @@ pub struct Target {
     pub(crate) kind: Option<Expression>,
     pub(crate) name: Option<Expression>,
     pub(crate) namespace: Option<Expression>,
-    pub(crate) labels: Selector,
-    pub(crate) annotations: Selector,
+    pub(crate) labels: LabelSelector,
+    pub(crate) annotations: LabelSelector,
 }
 
 pub(super) fn read<'a>(
@@ -342,11 +342,11 @@ fn expression<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Option<Expressi
         .ok()
 }
 
-fn selector<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Selector {
+fn selector<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> LabelSelector {
     let Some(text) = reader.word(Feature::Unparseable, field) else {
-        return Selector::default();
+        return LabelSelector::default();
     };
-    Selector::parse(&text.value).unwrap_or_else(|problem| {
+    LabelSelector::parse(&text.value).unwrap_or_else(|problem| {
         reader.report(
             Feature::Unparseable,
             field.value,
@@ -354,6 +354,6 @@ fn selector<'a>(reader: &mut Reader<'a>, field: &Field<'a>) -> Selector {
             format!("{} is not a valid selector: {problem}", field.way),
             "write it as key=value, separated by commas",
         );
-        Selector::default()
+        LabelSelector::default()
     })
 }

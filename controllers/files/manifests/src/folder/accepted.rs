@@ -8,9 +8,9 @@ use super::builds::{Build, Made, join};
 use super::document::{Claim, Document, Join};
 use super::index::{AcceptedFolder, RULES, Shadow};
 use super::role::Part;
+use crate::plan::FolderFacts;
 use kustomize::fidelity::has_variable;
 use kustomize::{Graph, OpaqueInput, Render, Rendered, file_in};
-use crate::plan::FolderFacts;
 
 /// The identity of a document or rendered object, with tokens that the applier substitutes.
 pub(crate) struct NameTemplate<'a> {

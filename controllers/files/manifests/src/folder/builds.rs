@@ -7,10 +7,10 @@ use model::{FileTree, FolderPath, ObjectName, ReadError, Refusal, RepoPath, Reso
 
 use super::document::{Join, Joining};
 use super::inputs::RepositoryInputs;
-use yaml::position::Position;
 use super::role::Part;
 use kustomize::register::governing;
-use kustomize::{ BuildError, Cache, Graph, Render, Rendered, Resource};
+use kustomize::{BuildError, Cache, Graph, Render, Rendered, Resource};
+use yaml::position::Position;
 
 /// The builds of a folder: one for each kustomization in it that no other one in it reads.
 #[derive(Debug, Clone, Default)]

@@ -6,10 +6,10 @@ use model::{Namespace, ObjectName, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::digest::Digest;
-use yaml::position::{Position, list_items};
 use super::texts::Texts;
 use crate::folder::TypeCatalog;
 use crate::yaml::Reading;
+use yaml::position::{Position, list_items};
 
 /// A Kubernetes document: it has an `apiVersion`, a `kind` and a `metadata.name`. Only a digest of its content is kept.
 #[derive(Clone, PartialEq)]

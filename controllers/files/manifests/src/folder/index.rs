@@ -12,15 +12,15 @@ use super::builds::{Builds, Made};
 use super::document::{Claim, Document, Join, Joining};
 use super::issue::invalid_rules;
 use super::packages::Packages;
-use yaml::position::Position;
 use super::prepared::{Prepared, PreparedQueue, read_file};
 use super::recipients::RecipientIndex;
 use super::role::{Part, cannot_be_hidden, is_kustomization};
 use super::scan::ScannedFile;
 use super::texts::Texts;
-use model::ignore::IgnoreRules;
-use kustomize::{Cache, Layout, Render, layout};
 use crate::plan::FolderFacts;
+use kustomize::{Cache, Layout, Render, layout};
+use model::ignore::IgnoreRules;
+use yaml::position::Position;
 
 /// The file with the ignore rules.
 pub(super) const RULES: &str = ".gittargetignore";

@@ -8,12 +8,12 @@ use model::{Actor, FileEntry, FolderPath, IssueKind, LARGEST_FILE, Refusal, Repo
 use super::document::{Content, Document, MissingField, NOTED, classify, is_encrypted};
 use super::helm::values_files;
 use super::issue::{folder_issue, with_field};
-use yaml::position::{Position, list_item, list_items};
 use super::recipients::recipients_of;
 use super::role::{Part, Role, role};
-use yaml::encoding::{self, manifest_text};
-use model::ignore::pattern_of;
 use crate::yaml::{self, FieldLines, FieldPath, Reading};
+use model::ignore::pattern_of;
+use yaml::encoding::{self, manifest_text};
+use yaml::position::{Position, list_item, list_items};
 
 /// The result of scanning a file.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -201,7 +201,8 @@ impl Scan<'_> {
     /// Reads JSON as manifests if it holds an object, and leaves it alone otherwise.
     fn json(&mut self, read: Read<'_>) {
         let Read::Bytes(bytes) = read else { return };
-        let Some(text) = manifest_text(self.path.file_name(), bytes).filter(|text| mentions_objects(text))
+        let Some(text) =
+            manifest_text(self.path.file_name(), bytes).filter(|text| mentions_objects(text))
         else {
             return;
         };

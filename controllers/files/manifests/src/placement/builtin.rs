@@ -2,8 +2,8 @@
 
 use model::ResourceId;
 
-use model::segment::{file_name, folder_name, value};
 use super::variable::{CLUSTER_SCOPE, suffix};
+use model::segment::{file_name, folder_name, value};
 
 /// Returns the segments of `{namespace}/{group}/{resource}/{name}` with the suffix. Core types have no group, and
 /// cluster-scoped objects use a directory name that no namespace can have.

@@ -2,12 +2,12 @@
 
 use model::{FolderPath, RepoPath};
 
-use model::segment::{MAX_BYTES, file_name, value};
 use super::template::{Subject, Template};
 use super::unplaced::Unplaced;
 use super::variable::suffix;
 use super::{Placement, TypeKey, builtin};
 use crate::plan::PlacementSource;
+use model::segment::{MAX_BYTES, file_name, value};
 
 /// The folder context of a placement.
 #[derive(Clone, Copy)]

@@ -4,9 +4,9 @@ use model::sanitize::is_bookkeeping_label;
 use model::selector::is_label_key;
 use model::{FolderPath, RepoPath};
 
-use model::segment::is_reserved;
 use super::template::Piece;
 use super::variable::{PLAIN, Variable};
+use model::segment::is_reserved;
 
 /// A template validation error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::parse::{self, TemplateError};
-use model::segment;
 use super::variable::Variable;
+use model::segment;
 
 /// A validated path template: relative, without `..`, and naming a YAML file.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use model::segment;
 use super::template::Subject;
+use model::segment;
 
 /// The namespace segment of a cluster-scoped object; no namespace can have this name.
 pub(super) const CLUSTER_SCOPE: &str = "_cluster";

@@ -12,15 +12,15 @@ use super::planner::Planner;
 use super::refuse;
 use super::settle::normalizer;
 use super::structure::Written;
-use kustomize::fidelity::divergences;
 use crate::folder::AcceptedFolder;
+use crate::yaml;
 use kustomize::change::{DesiredChange, ObjectKey};
+use kustomize::fidelity::divergences;
 use kustomize::overlay::Overlay;
 use kustomize::remove::{
     Removed, RemovedObject, generated, inherited, orphans, restore, without_orphans,
 };
 use kustomize::{Render, Rendered};
-use crate::yaml;
 
 impl Planner<'_, '_> {
     /// Restores objects that our delete patches exclude from builds, and places all other new objects.

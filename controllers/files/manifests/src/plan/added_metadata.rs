@@ -9,11 +9,11 @@ use model::files::Content as FileContent;
 use model::{DesiredObject, FileEntry, FileTree};
 use serde_json::{Map, Value};
 
-use yaml::encoding;
 use crate::folder::Document;
+use crate::yaml::{FieldPath, Step};
 use kustomize::Rendered;
 use kustomize::node::{Content, Node, Supplier};
-use crate::yaml::{FieldPath, Step};
+use yaml::encoding;
 
 /// The `metadata:` line of a document whose object was created without the added metadata.
 const CREATED_WITHOUT: &str =

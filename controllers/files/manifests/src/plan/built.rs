@@ -14,13 +14,13 @@ use super::planner::Planner;
 use super::refuse;
 use super::settle::normalizer;
 use super::wanted::{comparable_in, scaled, without_namespace};
-use kustomize::fidelity::divergences;
 use crate::folder::Made;
+use crate::yaml::{self, FieldPath};
 use kustomize::change::{DesiredChange, ObjectKey, change_render};
+use kustomize::fidelity::divergences;
 use kustomize::overlay::Overlay;
 use kustomize::supplier::supplier;
 use kustomize::{BuildError, Render, Rendered};
-use crate::yaml::{self, FieldPath};
 
 /// Changed and deleted files.
 pub(super) type Changes = BTreeMap<RepoPath, Option<Vec<u8>>>;

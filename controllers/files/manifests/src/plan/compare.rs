@@ -10,10 +10,10 @@ use super::built::is_as_wanted;
 use super::explain::first_gap;
 use super::policy::Policy;
 use super::wanted::{comparable_built, without_namespace};
-use kustomize::fidelity::keep_derived;
 use crate::folder::AcceptedFolder;
-use kustomize::{Render, Rendered};
 use crate::yaml::FieldPath;
+use kustomize::fidelity::keep_derived;
+use kustomize::{Render, Rendered};
 
 /// The expected changes to the builds.
 #[derive(Default)]

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use model::{DesiredObject, Namespace, ResourceId, Scope};
 
 use super::intent::{Intent, RemovalCause};
-use kustomize::fidelity::has_variable;
 use crate::folder::{AcceptedFolder, TypeCatalog};
+use kustomize::fidelity::has_variable;
 
 /// The desired change for one object.
 #[derive(Debug, Clone)]

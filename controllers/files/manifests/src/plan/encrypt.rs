@@ -19,8 +19,8 @@ use super::defaults::Defaults;
 use super::outcome::EncryptReason;
 use super::sensitive::{self, Token};
 use super::wanted::without_namespace;
-use kustomize::fidelity::keep_tokens;
 use crate::yaml;
+use kustomize::fidelity::keep_tokens;
 
 /// A target's encryption recipients and keys.
 #[derive(Clone, Default)]

@@ -16,13 +16,13 @@ use super::planner::{Planner, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
 use super::texts::OpenFile;
-use yaml::encoding;
-use kustomize::fidelity::keep_rendered;
 use crate::folder::{Document, Made};
+use crate::yaml::{self, FieldPath};
 use kustomize::change::supplied;
+use kustomize::fidelity::keep_rendered;
 use kustomize::supplier::{Supply, SupplyKind, additions};
 use kustomize::{Render, Rendered};
-use crate::yaml::{self, FieldPath};
+use yaml::encoding;
 
 impl Planner<'_, '_> {
     /// Compares a sensitive object with its encrypted document, and encrypts it again where they differ.

@@ -11,8 +11,8 @@ use super::planner::Planner;
 use super::wanted::wanted;
 use super::{refuse, sensitive};
 use crate::folder::Document;
-use kustomize::{Rendered, TAKEN_OUT};
 use crate::yaml::{self, FieldPath};
+use kustomize::{Rendered, TAKEN_OUT};
 
 /// What of the metadata follows the live object.
 const LIVE_METADATA: [&str; 2] = ["labels", "annotations"];

@@ -6,9 +6,9 @@ use serde_json::Value;
 use super::texts::Texts;
 use super::wanted::{wanted_whole, without_namespace};
 use super::{Mode, Policy, plan};
-use kustomize::fidelity::{keep_rendered, keep_tokens};
 use crate::folder::{AcceptedFolder, Digest, Folder};
 use kustomize::Rendered;
+use kustomize::fidelity::{keep_rendered, keep_tokens};
 
 /// The objects of an accepted folder at one commit.
 pub struct RenderedFolder<'a> {

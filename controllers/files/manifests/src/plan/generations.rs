@@ -20,9 +20,9 @@ use super::policy::Policy;
 use super::refuse;
 use super::wanted::comparable_built;
 use crate::folder::{AcceptedFolder, Folder};
+use crate::yaml;
 use kustomize::overlay::Overlay;
 use kustomize::{BuildError, Cache, Rendered, build_with};
-use crate::yaml;
 
 /// What the cluster has of some hashed objects, by their rendered identity.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -8,10 +8,10 @@ use serde_json::Value;
 use sops::EncryptedBytes;
 
 use crate::folder::{Document, Join};
-use kustomize::FILE_NAMES;
-use kustomize::register::RESOURCES;
 use crate::plan::{DecidedActions, Explanations, Omission, Rename};
 use crate::preview;
+use kustomize::FILE_NAMES;
+use kustomize::register::RESOURCES;
 
 /// The result of planning a batch. The same input gives the same bytes, whatever the order of the intents.
 #[derive(Debug, Clone, PartialEq)]

@@ -14,9 +14,9 @@ use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
 use crate::folder::{is_kustomization, renamed};
+use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all};
 use kustomize::Affixes;
 use kustomize::register::governing;
-use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all};
 
 impl Planner<'_, '_> {
     /// Chooses a new document's path. Conflicts are resolved once all paths are known.

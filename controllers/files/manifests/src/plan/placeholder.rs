@@ -8,8 +8,8 @@ use model::{Directory, Files, FolderPath, Node, RepoPath};
 
 use super::outcome::{FileContent, FileEdit};
 use super::policy::Policy;
-use yaml::encoding::is_json_name;
 use crate::folder::{is_kustomization, is_yaml};
+use yaml::encoding::is_json_name;
 
 const PLACEHOLDER: &str = ".gitkeep";
 

@@ -24,12 +24,12 @@ use super::structure::Work;
 use super::texts::Texts;
 use super::wanted::{comparable, scaled, without_namespace};
 use super::{Explanations, bootstrap, check, placeholder};
-use yaml::encoding;
-use kustomize::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Digest, Document, NameTemplate};
-use kustomize::{Cache, Render};
 use crate::placement::{NewDocuments, Placed, Unplaced};
 use crate::yaml::{self, FieldPath};
+use kustomize::fidelity::divergences;
+use kustomize::{Cache, Render};
+use yaml::encoding;
 
 /// Turns desired changes into work on files, and the work into edits and decisions.
 pub(crate) struct Planner<'a, 's> {
@@ -375,7 +375,8 @@ impl<'a, 's> Planner<'a, 's> {
         let before = open.text.as_deref();
         let documents = self.folder.documents_of(path).unwrap_or_default();
         if let Some(text) = apply_in_sections(&open, documents, &work)
-            && let Some(text) = encoding::file_text(path.file_name(), before.unwrap_or_default(), text)
+            && let Some(text) =
+                encoding::file_text(path.file_name(), before.unwrap_or_default(), text)
         {
             return Ok((Some(FileContent::Plain(text.into_bytes())), BTreeMap::new()));
         }

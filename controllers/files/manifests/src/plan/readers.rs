@@ -67,10 +67,7 @@ impl Planner<'_, '_> {
                 Ok(after) if makes_the_same(&before, &after) => {}
                 Ok(after) if after.unrendered.assumed > before.unrendered.assumed => {
                     let problem = "one of its entries would match no rendered object";
-                    return Ok(Some(refuse::broken(
-                        &kustomize::file_in(&root),
-                        problem,
-                    )));
+                    return Ok(Some(refuse::broken(&kustomize::file_in(&root), problem)));
                 }
                 Ok(_) => elsewhere.push(root),
                 Err(problem) => {

@@ -7,11 +7,11 @@ use model::{
     RefusalCode, RefusalScope, RepoPath, ResourceId,
 };
 
-use kustomize::fidelity::Divergence;
 use crate::folder::{AcceptedFolder, Document, Shadow, most};
-use kustomize::Affixes;
-use kustomize::register::{RESOURCES, Unlistable};
 use crate::yaml::{EditError, FieldPath};
+use kustomize::Affixes;
+use kustomize::fidelity::Divergence;
+use kustomize::register::{RESOURCES, Unlistable};
 
 /// The object must be encrypted, and nothing can encrypt it.
 pub(crate) fn sensitive(id: &ResourceId, document: Option<&Document>) -> Refusal {

@@ -7,8 +7,8 @@ use serde_json::{Map, Value};
 
 use super::defaults::Defaults;
 use super::wanted::{wanted, wanted_whole};
-use kustomize::fidelity::divergences;
 use crate::yaml::{self, FieldPath, Step};
+use kustomize::fidelity::divergences;
 
 /// The location of a token that the live object lacks. It has no value, so none can leak.
 pub(super) struct Token {

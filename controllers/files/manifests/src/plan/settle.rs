@@ -13,9 +13,9 @@ use serde_json::{Map, Value};
 use super::defaults::{Defaults, Shape, Slot, Spelling};
 use super::dependent::{Filled, Whole, by_document};
 use super::equivalent::{is_rounded, means, spelt_alike};
+use crate::yaml;
 use kustomize::change::Normalizer;
 use kustomize::env;
-use crate::yaml;
 
 /// Maps that the server drops when they are empty, where nothing is known of the type. Other empty mappings may
 /// be a choice: `emptyDir: {}` is one.

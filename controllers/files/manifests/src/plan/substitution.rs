@@ -9,8 +9,8 @@ use super::outcome::Decision;
 use super::planner::Planner;
 use super::wanted::without_namespace;
 use super::{refuse, sensitive};
-use kustomize::fidelity::{divergences, keep_tokens};
 use crate::yaml::{self, FieldPath, Way};
+use kustomize::fidelity::{divergences, keep_tokens};
 
 impl Planner<'_, '_> {
     /// Returns a field in which a write would add a token, which the applier would then replace.

@@ -17,8 +17,8 @@ use super::fields::RenderedFolder;
 use super::outcome::{Decision, ObjectDecision, Outcome};
 use super::wanted::{as_stored, wanted_whole};
 use super::{Mode, refuse, sensitive};
-use kustomize::fidelity::{divergences, has_reference};
 use crate::yaml;
+use kustomize::fidelity::{divergences, has_reference};
 
 impl RenderedFolder<'_> {
     /// Returns those of the object's replaced fields whose value this commit does not explain. There are none if the

@@ -8,8 +8,8 @@ use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use super::sections::Sections;
-use yaml::encoding;
 use crate::folder::Document;
+use yaml::encoding;
 
 use crate::yaml::{self, FieldLines, FieldPath};
 
@@ -39,7 +39,8 @@ pub(crate) struct OpenFile {
 
 impl OpenFile {
     fn of(path: &RepoPath, bytes: &[u8]) -> Self {
-        let Some(text) = encoding::manifest_text(path.file_name(), bytes).map(Cow::into_owned) else {
+        let Some(text) = encoding::manifest_text(path.file_name(), bytes).map(Cow::into_owned)
+        else {
             return Self::default();
         };
         Self {

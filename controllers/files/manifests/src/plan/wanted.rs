@@ -19,10 +19,10 @@ use super::dependent::{Whole, mirrored_labels};
 use super::outcome::Scaled;
 use super::policy::Policy;
 use super::settle::{Cursor, counterparts, settle};
-use kustomize::fidelity::{keep_rendered, keep_tokens};
 use crate::folder::{AcceptedFolder, Document};
-use kustomize::Rendered;
 use crate::yaml;
+use kustomize::Rendered;
+use kustomize::fidelity::{keep_rendered, keep_tokens};
 
 /// Returns the value that the document should have. Its `apiVersion` is the document's own.
 pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defaults) -> Value {

@@ -143,7 +143,10 @@ fn every_query_names_documented_metrics_and_labels() {
                 || NOT_OURS.split_whitespace().any(|word| word == name)
                 || query.contains(&format!(r#""{name}", "$1""#))
                 || metrics.iter().all(|labels| labels.contains(name));
-            assert!(is_known, "{name} is not in docs/reference/metrics.md: {query}");
+            assert!(
+                is_known,
+                "{name} is not in docs/reference/metrics.md: {query}"
+            );
         }
     }
 }

@@ -10,12 +10,12 @@ use super::super::wanted::comparable_in;
 use super::difference::{Difference, Gap, ShownValue, gaps};
 use super::fix::Fixes;
 use super::{Explanation, Fix, PlanContext, Supplier, SupplierKind, has_substituted};
-use kustomize::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Made};
+use crate::yaml::{self, Step};
 use kustomize::change::way_in;
+use kustomize::fidelity::divergences;
 use kustomize::node::PieceSource;
 use kustomize::supplier::{Supply, SupplyKind, supplier};
-use crate::yaml::{self, Step};
 
 /// Explains the refusal of an object that a build renders.
 pub(super) fn explain_made(

@@ -5,8 +5,8 @@ use std::fmt;
 use model::RepoPath;
 use serde_json::Value;
 
-use kustomize::fidelity::Divergence;
 use crate::yaml::{self, FieldPath, Way};
+use kustomize::fidelity::Divergence;
 
 /// One field that a refusal is about.
 #[derive(Debug, Clone, PartialEq)]

@@ -17,9 +17,9 @@ use super::rewrite::{Candidate, candidates};
 use super::trial::{Goal, Proposal, Trial};
 use super::{Case, Change, Fix, PlanContext};
 use crate::folder::{AcceptedFolder, Document};
-use model::ignore;
 use crate::placement::{Template, TypeKey};
 use crate::yaml;
+use model::ignore;
 
 /// Paths that are each free for one object of a type, the plainest first.
 const TEMPLATES: [&str; 2] = [

@@ -27,14 +27,14 @@ use super::outcome::{Decision, FileEdit, FolderVerdict, Outcome};
 use super::policy::Policy;
 use super::texts::{OpenFile, Texts};
 use super::wanted::comparable;
-use kustomize::fidelity::divergences;
 use crate::folder::{AcceptedFolder, Document, Folder};
-use kustomize::supplier::SupplyKind;
 use crate::yaml::FieldPath;
 pub(super) use difference::first_gap;
 pub use difference::{Difference, ShownValue};
 use difference::{Gap, gaps};
 use fix::Fixes;
+use kustomize::fidelity::divergences;
+use kustomize::supplier::SupplyKind;
 
 /// The explanations of a plan's refusals. Empty unless the mode is `Explain`.
 #[derive(Debug, Clone, Default, PartialEq)]

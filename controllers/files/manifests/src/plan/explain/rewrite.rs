@@ -5,8 +5,8 @@ use std::iter::once_with;
 use serde_json::Value;
 
 use super::{Case, other_version};
-use kustomize::fidelity::divergences;
 use crate::yaml::{self, FieldPath, RepairKind, Step};
+use kustomize::fidelity::divergences;
 
 /// A proposed file content, with a description of the change.
 pub(super) struct Candidate {
