@@ -70,12 +70,11 @@ impl Tracker {
         if now < deadline {
             return Step::WaitUntil(deadline);
         }
-        let factor = 2_u32.saturating_pow(self.timeouts).min(MAX_BACKOFF_FACTOR);
+        let max = self.timeout.saturating_mul(MAX_BACKOFF_FACTOR);
+        let backoff = model::time::backoff(self.timeout, max, self.timeouts);
         self.timeouts = self.timeouts.saturating_add(1);
         self.unavailable_since = None;
-        Step::TimedOut {
-            backoff: self.timeout.saturating_mul(factor),
-        }
+        Step::TimedOut { backoff }
     }
 }
 

@@ -187,9 +187,7 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
     fn back_off(&mut self, name: &N, earlier: u32) -> Duration {
         self.failures
             .insert(name.clone(), earlier.saturating_add(1));
-        MIN_BACKOFF
-            .saturating_mul(2_u32.saturating_pow(earlier))
-            .min(MAX_BACKOFF)
+        model::time::backoff(MIN_BACKOFF, MAX_BACKOFF, earlier)
     }
 }
 

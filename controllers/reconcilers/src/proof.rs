@@ -44,9 +44,8 @@ impl Proof {
         let Err(fault) = &self.result else {
             return steady;
         };
-        let doublings = self.failures.saturating_sub(1).min(8);
-        let doubled = first.saturating_mul(1 << doublings);
-        let wait = doubled.min(LONGEST_WAIT).max(first);
+        let retries = self.failures.saturating_sub(1);
+        let wait = model::time::backoff(first, LONGEST_WAIT.max(first), retries);
         let wait = wait - self.part_of(wait / 10);
         let asked = fault.not_before.map_or(Duration::ZERO, |until| {
             let asked = Duration::from_millis(until.saturating_sub(self.at));

@@ -44,9 +44,7 @@ impl<T> Restarts<T> {
         } else {
             failures.saturating_add(1)
         };
-        let wait = FIRST
-            .saturating_mul(1 << (*failures - 1).min(10))
-            .min(LONGEST);
+        let wait = model::time::backoff(FIRST, LONGEST, *failures - 1);
         self.waiting.insert(who, (now + wait, what));
     }
 

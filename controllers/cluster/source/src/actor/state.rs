@@ -208,9 +208,9 @@ impl State {
                 message,
             },
         };
-        let doubled = self.first_retry * 2_u32.saturating_pow(self.failures.min(10));
+        let delay = model::time::backoff(self.first_retry, self.refresh_interval, self.failures);
         self.failures += 1;
-        doubled.min(self.refresh_interval)
+        delay
     }
 
     pub(super) fn catalog_numbers(&self) -> Option<CatalogState> {

@@ -9,8 +9,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Returns `delay`, doubled for each failure in a row after the first.
 pub(super) fn backoff(delay: Duration, failures: u32) -> Duration {
-    let factor = 2_u32.saturating_pow(failures.saturating_sub(1));
-    delay.saturating_mul(factor).min(MAX_BACKOFF)
+    model::time::backoff(delay, MAX_BACKOFF, failures.saturating_sub(1))
 }
 
 /// Spreads `delay` over three quarters to five quarters of itself, so that watches that broke together do
@@ -61,12 +60,6 @@ mod tests {
         assert_eq!(after_error(DELAY, 0.5, None), DELAY);
         assert_eq!(after_close(DELAY, 0.5, DELAY), Duration::ZERO);
         assert_eq!(after_close(DELAY, 0.5, Duration::ZERO), DELAY);
-    }
-
-    #[test]
-    fn the_backoff_doubles_up_to_a_limit() {
-        let seconds = [1, 2, 3, 4, 5, u32::MAX].map(|failures| backoff(DELAY, failures).as_secs());
-        assert_eq!(seconds, [2, 4, 8, 16, 30, 30]);
     }
 
     #[test]

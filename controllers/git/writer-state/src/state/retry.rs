@@ -53,8 +53,7 @@ fn wait_after(cycle_error: PublicationErrorKind, attempts: u32, settings: &Setti
         ),
         _ => (settings.retry_first, settings.retry_longest),
     };
-    let doubled = first.saturating_mul(1 << attempts.saturating_sub(1).min(20));
-    let wait = doubled.min(longest);
+    let wait = model::time::backoff_millis(first, longest, attempts.saturating_sub(1));
     let spread = wait / 5;
     if spread == 0 {
         wait

@@ -462,7 +462,7 @@ impl Applier {
     fn back_off(&mut self, now: Now, message: String, is_other_commit: bool) {
         let before = self.retry.take();
         let attempts = before.as_ref().map_or(0, |retry| retry.attempts);
-        let wait = (FIRST_BACKOFF << attempts.min(10)).min(LONGEST_BACKOFF);
+        let wait = model::time::backoff_millis(FIRST_BACKOFF, LONGEST_BACKOFF, attempts);
         for followed in self
             .followed
             .values_mut()
