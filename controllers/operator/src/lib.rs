@@ -12,7 +12,6 @@ mod leader_election;
 pub mod logging;
 pub mod metrics;
 pub mod process;
-mod redis_journal;
 pub mod servers;
 pub mod settings;
 mod upgrade_crds;

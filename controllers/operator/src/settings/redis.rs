@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use audit::transport::RedisSettings;
+use redis_pool::RedisSettings;
 
 use crate::environment::Environment;
 use crate::flags::Flags;
@@ -27,7 +27,6 @@ impl RedisAccess {
                 key_prefix: redis.redis_key_prefix.clone(),
                 tls: !redis.redis_insecure,
                 ca: None,
-                retention: flags.attribution.author_attribution_ttl,
             },
             ca_file: redis.redis_ca_file.clone(),
         }

@@ -40,7 +40,7 @@ impl Attribution {
         };
         let transport: Arc<dyn Transport> = match &own.redis {
             None => Arc::new(MemoryTransport::default()),
-            Some(redis) => Arc::new(RedisTransport::new(&redis.load()?)?),
+            Some(redis) => Arc::new(RedisTransport::new(&redis.load()?, own.resolver.ttl)?),
         };
         tracing::info!(transport = transport.name(), "author attribution is on");
         let resolver = Resolver::new(own.resolver, metrics.attribution.clone());

@@ -15,13 +15,13 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use writer::SystemClock;
 use writer::journal::SharedJournals;
+use writer::journal::redis::RedisStore;
 use writer::record::Recorder;
 
 use super::push_receiver;
 use crate::flags::value::Listen;
 use crate::leader_election::Leadership;
 use crate::metrics::Metrics;
-use crate::redis_journal::RedisStore;
 use crate::servers::Bound;
 use crate::settings::{GitSettings, Settings};
 

@@ -7,7 +7,7 @@ use attribution::Fact;
 use futures::future::BoxFuture;
 
 pub use self::memory::MemoryTransport;
-pub use self::redis::{RedisSettings, RedisTransport};
+pub use self::redis::RedisTransport;
 
 /// An ordered stream of facts with any number of writers. Each value has one reader and keeps its position.
 pub trait Transport: Send + Sync + 'static {

@@ -1,17 +1,14 @@
 //! One Redis stream that all replicas append to and read.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use attribution::Fact;
 use futures::future::BoxFuture;
-use model::Secret;
-use redis::aio::MultiplexedConnection;
 use redis::streams::{StreamRangeReply, StreamReadReply};
-use redis::{
-    AsyncConnectionConfig, Client, ConnectionAddr, IntoConnectionInfo, RedisConnectionInfo,
-    RedisError, RedisResult, TlsCertificates,
-};
+use redis::{Connection, RedisResult};
+use redis_pool::{Pool, RedisSettings};
 use tokio::sync::Mutex;
 
 use super::{Batch, Transport, TransportError};
@@ -27,57 +24,21 @@ const BLOCK_MILLIS: u64 = 1000;
 const APPEND_TIMEOUT: Duration = Duration::from_millis(1500);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Redis connection settings.
-#[derive(Debug, Clone)]
-pub struct RedisSettings {
-    /// `HOST:PORT`.
-    pub address: String,
-    /// Empty for the default user.
-    pub username: String,
-    /// The password, if one is required.
-    pub password: Option<Secret<String>>,
-    /// The logical database.
-    pub database: u16,
-    /// The first part of the key.
-    pub key_prefix: String,
-    /// Whether to use TLS.
-    pub tls: bool,
-    /// PEM certificates to trust instead of the system's.
-    pub ca: Option<Vec<u8>>,
-    /// How long facts are kept.
-    pub retention: Duration,
-}
-
-impl RedisSettings {
-    /// Returns a client that has not connected yet.
-    ///
-    /// # Errors
-    /// Fails on an invalid address or CA.
-    pub fn client(&self) -> Result<Client, TransportError> {
-        let invalid = || TransportError(format!("{:?} is not HOST:PORT", self.address));
-        let (host, port) = self.address.rsplit_once(':').ok_or_else(invalid)?;
-        let host = host.trim_matches(['[', ']']).to_owned();
-        let port = port.parse().map_err(|_| invalid())?;
-        client(host, port, self).map_err(|error| failure(&self.address, &error))
-    }
-}
-
-/// The transport over Redis Streams. Connects on first use, and again after an error.
+/// The transport over Redis Streams. It takes at most two blocking threads: one appends and one reads.
 pub struct RedisTransport {
-    client: Client,
     address: String,
     key: String,
     retention_millis: u64,
     /// The time of the last entry that was appended, by Redis's clock.
     appended_at: AtomicU64,
-    writer: Mutex<Option<MultiplexedConnection>>,
-    reader: Mutex<Reader>,
+    writer: Arc<Mutex<Pool>>,
+    /// The reader has its own pool, because it must notice every new connection.
+    reader: Arc<Mutex<(Pool, Cursor)>>,
 }
 
-/// The reader has its own connection, because a blocking read holds up every other command on it.
-#[derive(Default)]
-struct Reader {
-    connection: Option<MultiplexedConnection>,
+/// How far a stream has been read.
+struct Cursor {
+    key: String,
     /// The id of the last entry that was read.
     position: (u64, u64),
     /// Whether the last read left entries behind.
@@ -85,104 +46,82 @@ struct Reader {
 }
 
 impl RedisTransport {
-    /// Prepares the transport without connecting.
+    /// Prepares the transport without connecting. Facts are kept for `retention`.
     ///
     /// # Errors
     /// Fails on an invalid address or CA.
-    pub fn new(settings: &RedisSettings) -> Result<Self, TransportError> {
+    pub fn new(settings: &RedisSettings, retention: Duration) -> Result<Self, redis_pool::Error> {
+        let key = format!("{}:author:v3:facts", settings.key_prefix);
+        let cursor = Cursor {
+            key: key.clone(),
+            position: (0, 0),
+            behind: false,
+        };
         Ok(Self {
-            client: settings.client()?,
             address: settings.address.clone(),
-            key: format!("{}:author:v3:facts", settings.key_prefix),
-            retention_millis: u64::try_from(settings.retention.as_millis()).unwrap_or(u64::MAX),
+            key,
+            retention_millis: u64::try_from(retention.as_millis()).unwrap_or(u64::MAX),
             appended_at: AtomicU64::new(0),
-            writer: Mutex::default(),
-            reader: Mutex::default(),
+            writer: Arc::new(Mutex::new(Pool::new(settings, APPEND_TIMEOUT)?)),
+            reader: Arc::new(Mutex::new((Pool::new(settings, READ_TIMEOUT)?, cursor))),
         })
     }
 
-    async fn connect(&self) -> RedisResult<MultiplexedConnection> {
-        let config = AsyncConnectionConfig::new()
-            .set_connection_timeout(Some(READ_TIMEOUT))
-            .set_response_timeout(Some(READ_TIMEOUT));
-        self.client
-            .get_multiplexed_async_connection_with_config(&config)
-            .await
+    async fn send(&self, commands: redis::Pipeline) -> Result<(), TransportError> {
+        let pool = Arc::clone(&self.writer).lock_owned().await;
+        let ids: Vec<String> =
+            blocking(move || pool.run(|connection, _| commands.query(connection))).await?;
+        let (millis, _) = ids.last().map(|id| parse_id(id)).unwrap_or_default();
+        self.appended_at.store(millis, Ordering::Relaxed);
+        Ok(())
     }
+}
 
-    async fn send(&self, commands: &redis::Pipeline) -> RedisResult<()> {
-        let mut writer = self.writer.lock().await;
-        // The connection is put back only after a success. A kept one may have been closed meanwhile.
-        let mut kept = writer.take();
-        loop {
-            let is_new = kept.is_none();
-            let mut connection = match kept.take() {
-                Some(connection) => connection,
-                None => self.connect().await?,
-            };
-            match commands.query_async::<Vec<String>>(&mut connection).await {
-                Ok(ids) => {
-                    let (millis, _) = ids.last().map(|id| parse_id(id)).unwrap_or_default();
-                    self.appended_at.store(millis, Ordering::Relaxed);
-                    *writer = Some(connection);
-                    return Ok(());
-                }
-                Err(error) if is_new => return Err(error),
-                Err(_) => {}
-            }
-        }
-    }
-
+impl Cursor {
     /// Returns the id of the first (`XRANGE - +`) or last (`XREVRANGE + -`) entry.
-    async fn edge(
+    fn edge(
         &self,
-        connection: &mut MultiplexedConnection,
+        connection: &mut Connection,
         [command, from, to]: [&str; 3],
     ) -> RedisResult<Option<(u64, u64)>> {
         let mut range = redis::cmd(command);
         range.arg(&self.key).arg(from).arg(to).arg("COUNT").arg(1);
-        let reply: StreamRangeReply = range.query_async(connection).await?;
+        let reply: StreamRangeReply = range.query(connection)?;
         Ok(reply.ids.first().map(|entry| parse_id(&entry.id)))
     }
 
-    async fn next(&self, reader: &mut Reader) -> RedisResult<Batch> {
-        let mut connection = match reader.connection.take() {
-            Some(connection) => connection,
-            None => {
-                let mut connection = self.connect().await?;
-                // A replacement server may have an earlier clock, and so lower ids.
-                let last = self.edge(&mut connection, ["XREVRANGE", "+", "-"]).await?;
-                if last.is_none_or(|last| last < reader.position) {
-                    reader.position = (0, 0);
-                    reader.behind = false;
-                }
-                connection
+    fn next(&mut self, connection: &mut Connection, is_new: bool) -> RedisResult<Batch> {
+        if is_new {
+            // A replacement server may have an earlier clock, and so lower ids.
+            let last = self.edge(connection, ["XREVRANGE", "+", "-"])?;
+            if last.is_none_or(|last| last < self.position) {
+                self.position = (0, 0);
+                self.behind = false;
             }
-        };
-        let mut batch = Batch::default();
-        if reader.behind {
-            let first = self.edge(&mut connection, ["XRANGE", "-", "+"]).await?;
-            batch.gap = first.is_some_and(|first| first > reader.position);
         }
-        let (millis, sequence) = reader.position;
+        let mut batch = Batch::default();
+        if self.behind {
+            let first = self.edge(connection, ["XRANGE", "-", "+"])?;
+            batch.gap = first.is_some_and(|first| first > self.position);
+        }
+        let (millis, sequence) = self.position;
         let mut read = redis::cmd("XREAD");
         read.arg("COUNT").arg(ENTRIES_PER_READ);
         read.arg("BLOCK").arg(BLOCK_MILLIS);
         read.arg("STREAMS").arg(&self.key);
         read.arg(format!("{millis}-{sequence}"));
-        let reply: Option<StreamReadReply> = read.query_async(&mut connection).await?;
+        let reply: Option<StreamReadReply> = read.query(connection)?;
         let streams = reply.into_iter().flat_map(|reply| reply.keys);
         let entries: Vec<_> = streams.flat_map(|stream| stream.ids).collect();
-        reader.behind = entries.len() == ENTRIES_PER_READ;
+        self.behind = entries.len() == ENTRIES_PER_READ;
         for entry in entries {
-            reader.position = parse_id(&entry.id);
+            self.position = parse_id(&entry.id);
             let text: String = entry.get(FIELD).unwrap_or_default();
             match serde_json::from_str::<Vec<Fact>>(&text) {
                 Ok(facts) => batch.facts.extend(facts),
                 Err(_) => batch.undecodable += 1,
             }
         }
-        reader.connection = Some(connection);
         Ok(batch)
     }
 }
@@ -208,8 +147,8 @@ impl Transport for RedisTransport {
             commands.ignore();
             commands.cmd("PEXPIRE").arg(&self.key);
             commands.arg(self.retention_millis).ignore();
-            match tokio::time::timeout(APPEND_TIMEOUT, self.send(&commands)).await {
-                Ok(sent) => sent.map_err(|error| failure(&self.address, &error)),
+            match tokio::time::timeout(APPEND_TIMEOUT, self.send(commands)).await {
+                Ok(sent) => sent,
                 Err(_) => Err(TransportError(format!(
                     "Redis at {}: timed out",
                     self.address
@@ -220,46 +159,23 @@ impl Transport for RedisTransport {
 
     fn read(&self) -> BoxFuture<'_, Result<Batch, TransportError>> {
         Box::pin(async move {
-            let mut reader = self.reader.lock().await;
-            let batch = self.next(&mut reader).await;
-            batch.map_err(|error| failure(&self.address, &error))
+            let mut reader = Arc::clone(&self.reader).lock_owned().await;
+            blocking(move || {
+                let (pool, cursor) = &mut *reader;
+                pool.run(|connection, is_new| cursor.next(connection, is_new))
+            })
+            .await
         })
     }
 }
 
-fn client(host: String, port: u16, settings: &RedisSettings) -> RedisResult<Client> {
-    let address = if settings.tls {
-        ConnectionAddr::TcpTls {
-            host,
-            port,
-            insecure: false,
-            tls_params: None,
-        }
-    } else {
-        ConnectionAddr::Tcp(host, port)
-    };
-    let mut login = RedisConnectionInfo::default().set_db(settings.database.into());
-    if !settings.username.is_empty() {
-        login = login.set_username(&settings.username);
+async fn blocking<T: Send + 'static>(
+    call: impl FnOnce() -> Result<T, redis_pool::Error> + Send + 'static,
+) -> Result<T, TransportError> {
+    match tokio::task::spawn_blocking(call).await {
+        Ok(result) => result.map_err(|error| TransportError(error.0)),
+        Err(_) => Err(TransportError("the Redis call was interrupted".to_owned())),
     }
-    if let Some(password) = &settings.password {
-        login = login.set_password(password.expose());
-    }
-    let info = address.into_connection_info()?.set_redis_settings(login);
-    match &settings.ca {
-        Some(ca) if settings.tls => {
-            let certificates = TlsCertificates {
-                client_tls: None,
-                root_cert: Some(ca.clone()),
-            };
-            Client::build_with_tls(info, certificates)
-        }
-        _ => Client::open(info),
-    }
-}
-
-fn failure(address: &str, error: &RedisError) -> TransportError {
-    TransportError(format!("Redis at {address}: {error}"))
 }
 
 fn parse_id(id: &str) -> (u64, u64) {

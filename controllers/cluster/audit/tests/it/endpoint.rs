@@ -322,7 +322,11 @@ async fn requests_beyond_the_memory_budget_are_rejected_and_counted() {
 #[tokio::test]
 async fn without_redis_the_sender_is_asked_to_retry_and_this_replica_still_knows_the_author() {
     let mut redis = Redis::start().unwrap();
-    let transport = RedisTransport::new(&crate::transports::settings(&redis)).unwrap();
+    let transport = RedisTransport::new(
+        &crate::transports::settings(&redis),
+        Duration::from_secs(600),
+    )
+    .unwrap();
     redis.stop();
     let server = Server::start(settings(), None, transport).await;
     let body = event_list(&[created("one")]);

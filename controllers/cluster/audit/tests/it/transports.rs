@@ -4,8 +4,9 @@ use std::time::Duration;
 use attribution::Fact;
 use attribution::event::{Routing, read_list};
 use audit::Transport;
-use audit::transport::{MemoryTransport, RedisSettings, RedisTransport};
+use audit::transport::{MemoryTransport, RedisTransport};
 use model::Secret;
+use redis_pool::RedisSettings;
 use testkit::redis::{PASSWORD, Redis};
 
 use crate::{SECRET_VALUE, created, event_list};
@@ -28,7 +29,6 @@ pub(crate) fn settings(redis: &Redis) -> RedisSettings {
         key_prefix: "test".to_owned(),
         tls: false,
         ca: None,
-        retention: Duration::from_secs(600),
     }
 }
 
@@ -73,10 +73,10 @@ async fn redis_delivers_facts_in_order_over_tls_with_a_password() {
         tls: true,
         ..settings(&redis)
     };
-    let untrusted = RedisTransport::new(&tls).unwrap();
+    let untrusted = RedisTransport::new(&tls, Duration::from_secs(600)).unwrap();
     assert!(untrusted.read().await.is_err());
     tls.ca = Some(redis.authority().into());
-    check_contract(&RedisTransport::new(&tls).unwrap()).await;
+    check_contract(&RedisTransport::new(&tls, Duration::from_secs(600)).unwrap()).await;
 
     let stored = redis.run(&["XRANGE", KEY, "-", "+"]).unwrap();
     assert!(stored.contains("ann") && !stored.contains(SECRET_VALUE));
@@ -84,17 +84,21 @@ async fn redis_delivers_facts_in_order_over_tls_with_a_password() {
     assert!(ttl > 0, "the stream expires");
 
     tls.password = Some(Secret::new("wrong-word".to_owned()));
-    let refused = RedisTransport::new(&tls).unwrap().read().await.unwrap_err();
+    let refused = RedisTransport::new(&tls, Duration::from_secs(600))
+        .unwrap()
+        .read()
+        .await
+        .unwrap_err();
     assert!(!refused.to_string().contains("wrong-word"), "{refused}");
 }
 
 #[tokio::test]
 async fn redis_serves_a_later_reader_skips_garbage_and_survives_a_restart() {
     let mut redis = Redis::start().unwrap();
-    let writer = RedisTransport::new(&settings(&redis)).unwrap();
+    let writer = RedisTransport::new(&settings(&redis), Duration::from_secs(600)).unwrap();
     writer.append(&facts(0..2)).await.unwrap();
     redis.run(&["XADD", KEY, "*", "facts", "{"]).unwrap();
-    let reader = RedisTransport::new(&settings(&redis)).unwrap();
+    let reader = RedisTransport::new(&settings(&redis), Duration::from_secs(600)).unwrap();
     let batch = reader.read().await.unwrap();
     assert_eq!((batch.facts, batch.undecodable), (facts(0..2), 1));
 

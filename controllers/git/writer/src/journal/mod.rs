@@ -13,6 +13,7 @@ mod entry;
 pub mod file;
 mod frame;
 mod log;
+pub mod redis;
 pub mod shared;
 #[cfg(test)]
 mod tests;

@@ -4,13 +4,13 @@
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use audit::transport::RedisSettings;
 use model::Uid;
-use redis::{Client, Cmd, Connection, FromRedisValue, RedisResult};
-use writer::journal::shared::{Records, SharedStore, SharedUpdate, StoreError};
+use redis::{Cmd, FromRedisValue};
+use redis_pool::{Pool, RedisSettings};
+
+use super::shared::{Records, SharedStore, SharedUpdate, StoreError};
 
 /// The field with the token, which names the writer and its last update.
 const WRITER: &str = "writer";
@@ -18,7 +18,6 @@ const WRITER: &str = "writer";
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// A journal expires a week after its last update, which removes those of GitBranches that were deleted unnoticed.
 const TTL_SECONDS: u64 = 7 * 86_400;
-const MAX_IDLE_CONNECTIONS: usize = 8;
 
 /// Arguments: the expected token, the new one, whether to replace, the TTL, then pairs of a name and a record. An empty
 /// record removes. The new token is accepted too, so that an update can be sent again. `HSET` comes first because Redis
@@ -39,21 +38,21 @@ redis.call('EXPIRE', KEYS[1], ARGV[4])
 return 1
 ";
 
-/// Connects on first use, and again after an error.
-pub(crate) struct RedisStore {
-    client: Client,
-    address: String,
+/// The journals of all branches in one Redis.
+pub struct RedisStore {
+    pool: Pool,
     key_prefix: String,
-    idle: Mutex<Vec<Connection>>,
 }
 
 impl RedisStore {
-    pub(crate) fn new(settings: &RedisSettings) -> anyhow::Result<Self> {
+    /// Prepares the store without connecting.
+    ///
+    /// # Errors
+    /// Fails on an invalid address or CA.
+    pub fn new(settings: &RedisSettings) -> Result<Self, redis_pool::Error> {
         Ok(Self {
-            client: settings.client()?,
-            address: settings.address.clone(),
+            pool: Pool::new(settings, TIMEOUT)?,
             key_prefix: settings.key_prefix.clone(),
-            idle: Mutex::default(),
         })
     }
 
@@ -62,40 +61,8 @@ impl RedisStore {
     }
 
     fn query<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, StoreError> {
-        // An idle connection may have been closed meanwhile.
-        let idle = self.idle().pop();
-        if let Some(Ok(value)) = idle.map(|connection| self.query_on(connection, command)) {
-            return Ok(value);
-        }
-        let result = self
-            .connect()
-            .and_then(|connection| self.query_on(connection, command));
-        result.map_err(|error| StoreError(format!("Redis at {}: {error}", self.address)))
-    }
-
-    /// Keeps the connection only after a success.
-    fn query_on<T: FromRedisValue>(
-        &self,
-        mut connection: Connection,
-        command: &Cmd,
-    ) -> RedisResult<T> {
-        let value = command.query(&mut connection)?;
-        let mut idle = self.idle();
-        if idle.len() < MAX_IDLE_CONNECTIONS {
-            idle.push(connection);
-        }
-        Ok(value)
-    }
-
-    fn connect(&self) -> RedisResult<Connection> {
-        let connection = self.client.get_connection_with_timeout(TIMEOUT)?;
-        connection.set_read_timeout(Some(TIMEOUT))?;
-        connection.set_write_timeout(Some(TIMEOUT))?;
-        Ok(connection)
-    }
-
-    fn idle(&self) -> MutexGuard<'_, Vec<Connection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        let result = self.pool.run(|connection, _| command.query(connection));
+        result.map_err(|error| StoreError(error.0))
     }
 }
 

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::cycle::Fence;
+use crate::journal::{
+    DeliveryNumber, Entry, Journal, JournalError, JournalKey, Owner, Recovered, Sent, Settled,
+    Settlement, SharedJournals,
+};
 use model::{
     Author, BranchName, Change, Collection, CommitId, Delivery, Identity, LiveObject, Namespace,
     ObjectName, Operation, RepositoryUrl, Scope, Selector, ServedType, TargetKey, TypeId,
 };
 use status_store::Publisher;
 use testkit::redis::{PASSWORD, Redis};
-use writer::cycle::Fence;
-use writer::journal::{
-    DeliveryNumber, Entry, Journal, JournalError, JournalKey, Owner, Recovered, Sent, Settled,
-    Settlement, SharedJournals,
-};
 
 use super::*;
 
@@ -50,7 +50,6 @@ impl Leader {
             key_prefix: "test".to_owned(),
             tls: true,
             ca: Some(redis.authority().into()),
-            retention: Duration::ZERO,
         });
         let lease = Arc::new(Lease(AtomicBool::new(true)));
         let journals = SharedJournals {
