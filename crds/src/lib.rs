@@ -66,8 +66,8 @@ pub const FLUX_CLAIM_FINALIZER: &str = "configbutler.ai/flux-claim";
 /// Finalizer of an ArgoCDClaim that has claimed its Application.
 pub const ARGOCD_CLAIM_FINALIZER: &str = "configbutler.ai/argocd-claim";
 
-/// The folder of the generated files, from the root of the repository.
-const FOLDER: &str = "crds/yaml";
+/// The directory of the generated CRDs. Helm reads only files within the chart, so `crds/yaml` links to them.
+pub const CHART_DIRECTORY: &str = "charts/gitops-reverser/crds";
 
 /// Returns all ten kinds.
 pub fn kinds() -> [Kind; 10] {
@@ -100,13 +100,13 @@ pub fn files() -> Vec<(String, String)> {
         .iter()
         .map(|crd| {
             (
-                format!("{FOLDER}/{}.yaml", crd.spec.names.plural),
+                format!("{CHART_DIRECTORY}/{}.yaml", crd.spec.names.plural),
                 yaml::print(crd),
             )
         })
         .collect();
     files.push((
-        format!("{FOLDER}/commitrequest-crd.yaml"),
+        "crds/yaml/commitrequest-crd.yaml".to_owned(),
         yaml::print(&schema::crd::<CommitRequest>(commit_request::COLUMNS)),
     ));
     files

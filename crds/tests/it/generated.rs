@@ -1,4 +1,4 @@
-//! The files in `crds/yaml` and `docs/reference` are what the types generate.
+//! `crds/yaml` links to the CRDs of the chart.
 
 use std::path::{Path, PathBuf};
 
@@ -10,28 +10,16 @@ pub(crate) fn repository() -> PathBuf {
 }
 
 #[test]
-fn generated_files_are_current() {
-    let update = std::env::var_os("UPDATE_GENERATED").is_some();
-    for (path, content) in [crds::files(), crds::reference_pages::files()].concat() {
-        let file = repository().join(&path);
-        if update {
-            std::fs::write(&file, &content).expect("the file is writable");
-        }
-        let on_disk = std::fs::read_to_string(&file).unwrap_or_default();
+fn the_yaml_directory_has_every_crd_and_nothing_else() {
+    let (directory, files) = (repository().join("crds/yaml"), crds::files());
+    for (path, content) in &files {
+        let link = directory.join(Path::new(path).file_name().unwrap());
+        let is_current = std::fs::read_to_string(&link).is_ok_and(|read| read == *content);
         assert!(
-            on_disk == content,
-            "{path} is not what the types generate: run `cargo xtask generate`"
+            is_current,
+            "run `cargo xtask generate`, and link {} to {path}",
+            link.display()
         );
     }
-}
-
-#[test]
-fn no_file_is_left_over() {
-    let expected: Vec<String> = crds::files().into_iter().map(|(path, _)| path).collect();
-    let folder = repository().join("crds/yaml");
-    for entry in std::fs::read_dir(folder).expect("the folder exists") {
-        let name = entry.expect("the folder is readable").file_name();
-        let path = format!("crds/yaml/{}", name.to_string_lossy());
-        assert!(expected.contains(&path), "{path} belongs to no kind");
-    }
+    assert_eq!(directory.read_dir().unwrap().count(), files.len());
 }

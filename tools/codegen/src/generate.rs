@@ -19,11 +19,7 @@ use testkit::ControlPlane;
 use crate::repository;
 
 /// Folders in which there is nothing but generated files, so that none is forgotten there.
-const ONLY_GENERATED: [&str; 3] = ["crds/yaml", "charts/gitops-reverser/crds", "deploy"];
-/// Where the chart keeps its CRDs.
-const CHART_CRDS: &str = "charts/gitops-reverser/crds/";
-/// The CRD that source clusters install by itself; the chart has the same one under its plural.
-const STANDING_ALONE: &str = "commitrequest-crd.yaml";
+const ONLY_GENERATED: [&str; 2] = [crds::CHART_DIRECTORY, "deploy"];
 
 /// Write the files that are generated from the code.
 #[derive(Debug, Args)]
@@ -109,32 +105,13 @@ fn generated() -> Result<Vec<Generated>> {
         .chain(crds::reference_pages::files())
         .map(|(path, content)| Generated { path, content })
         .collect();
-    let charted = |file: &&Generated| {
-        file.path.starts_with("crds/yaml/") && !file.path.ends_with(STANDING_ALONE)
-    };
-    let chart: Vec<Generated> = files
-        .iter()
-        .filter(charted)
-        .map(Generated::for_chart)
-        .collect();
-    files.extend(bundle::files(&chart)?);
-    files.extend(chart);
+    files.extend(bundle::files(&files)?);
     files.extend(documents()?);
     files.push(Generated {
         path: released_names::PATH.to_owned(),
         content: released_names::file()?,
     });
     Ok(files)
-}
-
-impl Generated {
-    /// Returns the copy of a CRD that the chart installs.
-    fn for_chart(&self) -> Self {
-        Self {
-            path: self.path.replace("crds/yaml/", CHART_CRDS),
-            content: self.content.clone(),
-        }
-    }
 }
 
 /// Returns the generated pages below `docs/`; a generator of another page adds its file here.

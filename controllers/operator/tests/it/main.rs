@@ -1,6 +1,5 @@
 //! The integration tests of this crate, in one binary so that it is linked once.
 
 mod encrypted;
-mod generated;
 mod offline;
 mod twins;
