@@ -8,6 +8,7 @@ pub mod applier;
 mod applier_owner;
 pub mod author;
 pub mod delivery;
+mod fence;
 pub mod fields;
 pub mod files;
 pub mod fsck;
@@ -29,6 +30,7 @@ pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Sharing, Writer};
 pub use applier_owner::ApplierOwner;
 pub use author::{Author, Identity, Signature};
 pub use delivery::{Adoption, Change, Delivery, Gap, Operation, Recovered, Snapshot};
+pub use fence::Fence;
 pub use fields::FieldPath;
 pub use files::{
     Content, ContentId, Contents, Directory, FileChange, FileEntry, FileTree, Files, FilesInMemory,

@@ -459,7 +459,7 @@ fn missing(folder: &FolderPath) -> Issue {
 const LOCAL: &str = "config.kubernetes.io/local-config";
 
 /// Annotations that kustomize strips from its output.
-pub(crate) const TAKEN_OUT: [&str; 5] = [
+pub const TAKEN_OUT: [&str; 5] = [
     "alpha.config.kubernetes.io/transformations",
     "config.k8s.io/id",
     "config.kubernetes.io/index",

@@ -23,7 +23,7 @@ mod annotations;
 mod build;
 mod cache;
 mod derived;
-pub(crate) mod env;
+pub mod env;
 mod field_path;
 mod field_spec;
 mod folded;
@@ -44,7 +44,7 @@ mod opaque;
 mod operations;
 mod options;
 mod outline;
-pub(crate) mod overlay;
+pub mod overlay;
 mod pairs;
 pub mod parse;
 mod partial;
@@ -78,7 +78,7 @@ use std::sync::Arc;
 
 use model::{Actor, FileTree, FolderPath, RepoPath};
 
-pub(crate) use build::TAKEN_OUT;
+pub use build::TAKEN_OUT;
 pub use cache::Cache;
 pub(crate) use derived::scalar_text;
 pub use graph::{
@@ -87,13 +87,14 @@ pub use graph::{
 pub use issue::{BuildError, Feature, Issue};
 pub use layout::{Layout, LayoutMode, RenderRoot, layout};
 pub use load::Reads;
-pub(crate) use names::{HASH_LENGTH, is_hash, stem_of};
+pub use names::stem_of;
+pub(crate) use names::{HASH_LENGTH, is_hash};
 pub use object::{Home, Id, Origin};
 pub use opaque::{OpaqueInput, OpaqueKind, Unrendered};
 pub use options::{PatchMode, WriteOptions};
-pub(crate) use parse::FILE_NAMES;
+pub use parse::FILE_NAMES;
 pub use reach::AppliedPath;
-pub(crate) use written_names::Affixes;
+pub use written_names::Affixes;
 
 use build::Builder;
 use graph::spelled;

@@ -155,7 +155,7 @@ pub(crate) fn is_hash(text: &[u8]) -> bool {
 }
 
 /// Returns a name without its content hash, if it ends in one.
-pub(crate) fn stem_of(name: &str) -> Option<&str> {
+pub fn stem_of(name: &str) -> Option<&str> {
     let (stem, hash) = name.rsplit_once('-')?;
     is_hash(hash.as_bytes()).then_some(stem)
 }

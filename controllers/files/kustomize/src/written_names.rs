@@ -114,7 +114,7 @@ impl Rendered {
 
 /// What a build adds to the names of the objects that one kustomization lists.
 #[derive(Debug, Default)]
-pub(crate) struct Affixes {
+pub struct Affixes {
     pub(crate) prefix: String,
     pub(crate) suffix: String,
 }

@@ -49,8 +49,8 @@ use target::{DesiredValue, Edit};
 use trial::{Expected, Trial};
 
 pub use normalizer::Normalizer;
-pub(crate) use refuse::supplied;
-pub(crate) use source::way_in;
+pub use refuse::supplied;
+pub use source::way_in;
 
 /// Identifies an object of a build.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -40,7 +40,7 @@ pub(super) fn read_only(at: Location, writable: &FolderPath) -> Refusal {
 }
 
 /// Refuses a value whose supplier is never edited.
-pub(crate) fn supplied(at: Location, by: &str) -> Refusal {
+pub fn supplied(at: Location, by: &str) -> Refusal {
     let field = at.field.clone().unwrap_or_default();
     refusal(
         IssueKind::KustomizeRenderRefused,

@@ -9,6 +9,7 @@ use manifests::plan::Defaults;
 use manifests::{
     Encryption, EncryptionContext, Folder, Intent, Mode, Outcome, Policy, TypeCatalog,
 };
+pub use model::Fence;
 use model::{CommitId, DesiredObject, FileTree, FolderPath, Now, ServedType, Signature, TargetKey};
 use rand::Rng as _;
 use repository::{Attempt, ObjectFormat, Remote, SigningKey, Store};
@@ -99,12 +100,6 @@ pub trait Ledger: Send {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("push cancelled: the branch writer has stopped")]
 pub struct LedgerClosed;
-
-/// Decides whether this process may push. Checked before every push.
-pub trait Fence: Send + Sync {
-    /// Returns whether the process is certain that no other one has taken its branches over.
-    fn allows_push(&self) -> bool;
-}
 
 /// All mutable state of the Git job. It is moved into the job and returned when the job ends.
 pub struct GitContext {

@@ -209,7 +209,7 @@ fn a_request_without_a_response_times_out() -> Result<()> {
 #[test]
 fn a_closed_fence_stops_every_write_and_no_read() -> Result<()> {
     struct Lease(AtomicBool);
-    impl writer::cycle::Fence for Lease {
+    impl model::Fence for Lease {
         fn allows_push(&self) -> bool {
             self.0.load(Ordering::SeqCst)
         }
