@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_made_is_usable_until_two_thirds_of_its_life() {
+    fn a_generated_certificate_is_kept_for_two_thirds_of_its_lifetime() {
         let made = make_all(None, &names(), day(0)).unwrap();
         for (at, expected) in [
             (0, Renewal::None),
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_together_is_made_anew() {
+    fn mismatched_certificate_material_is_regenerated() {
         let made = make_all(None, &names(), day(0)).unwrap();
         let other = make_all(None, &names(), day(0)).unwrap();
         let with = |change: &dyn Fn(&mut Material)| {
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewed_leaf_keeps_the_authority_and_a_new_authority_keeps_the_old_one_believed() {
+    fn leaf_renewal_keeps_the_ca_and_ca_rotation_keeps_the_old_ca_trusted() {
         let first = make_all(None, &names(), day(0)).unwrap();
         let renewed = make_leaf(
             first.authorities.clone(),

@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn the_object_says_where_and_how_to_verify() {
+    fn the_api_service_names_its_service_and_ca_bundle() {
         let object = plan(RegistrationMode::SelfManaged).desired(Some("pem"));
         assert_eq!(
             serde_json::to_value(object).unwrap(),
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_was_changed_is_put_back() {
+    fn a_modified_api_service_is_repaired() {
         let plan = plan(RegistrationMode::SelfManaged);
         let right = plan.desired(Some("pem"));
         assert_eq!(plan.evaluate(Some(&right), Some("pem")), Repair::None);
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn of_an_object_of_somebody_else_only_the_bundle_is_kept() {
+    fn only_the_ca_bundle_of_a_chart_managed_api_service_is_patched() {
         let plan = plan(RegistrationMode::Chart);
         assert_eq!(plan.evaluate(None, Some("pem")), Repair::Wait);
         let mut rendered = plan.desired(None);

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn material_survives_the_secret_and_foreign_keys_stay() {
+    fn certificates_round_trip_through_the_secret_and_other_keys_are_kept() {
         let material = Material {
             authorities: "a".to_owned(),
             authority_key: Secret::new("b".to_owned()),
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_secret_holds_nothing() {
+    fn an_empty_secret_yields_no_certificate() {
         let secret = SecretObject::default();
         assert_eq!(read_material(&secret), None);
         assert_eq!(read_provided(&secret), None);

@@ -370,7 +370,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_word_is_unique_and_found_again() {
+    fn reasons_and_condition_types_round_trip_through_their_names() {
         for reason in Reason::ALL {
             assert_eq!(Reason::from_word(reason.as_str()), Some(*reason));
         }

@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_without_a_unit_and_other_slips_are_refused() {
+    fn malformed_durations_are_rejected() {
         for text in [
             "",
             "30",
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn what_go_cannot_hold_is_refused() {
+    fn durations_that_overflow_in_go_are_rejected() {
         assert!(GoDuration::new("2562047h47m16.854775807s").is_ok());
         assert!(GoDuration::new("2562047h47m16.854775808s").is_err());
         assert!(GoDuration::new("99999999999999999999999999999999999999999h").is_err());

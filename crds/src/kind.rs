@@ -43,7 +43,7 @@ impl Kind {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_kind_is_what_its_definition_says() {
+    fn kind_metadata_matches_its_crd() {
         for kind in crate::kinds() {
             let spec = kind.crd().spec;
             assert_eq!(kind.name, spec.names.kind);

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_plain_is_decided_without_a_question() {
+    fn only_non_resource_paths_and_system_masters_skip_the_access_review() {
         let allowed = Some(Decision::Allowed);
         let anonymous = user("system:anonymous", &["system:unauthenticated"]);
         assert_eq!(
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn answers_are_reused_and_failures_are_not() {
+    async fn access_decisions_are_cached_and_errors_are_not() {
         let cached = CachedAccess::new(Counting(AtomicUsize::new(0)));
         let calls = |cached: &CachedAccess<Counting>| cached.inner.0.load(Ordering::SeqCst);
         assert!(

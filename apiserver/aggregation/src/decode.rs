@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alias_counts_as_what_it_stands_for() {
+    fn a_yaml_alias_counts_at_its_expanded_size() {
         let repeated = |value: &str, times: usize| {
             let body = format!("a: &a {value}\nb: [{}0]\n", "*a,".repeat(times));
             code("application/yaml", &body)

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn health_is_a_word_or_a_list() {
+    fn health_prints_ok_or_lists_its_checks_when_verbose_or_failing() {
         let checks = [Check::new("a", true, ""), Check::new("b", false, "not yet")];
         let said = |one, query, checks: &[Check]| {
             let response = render("/readyz", one, query, checks);

@@ -152,7 +152,7 @@ mod tests {
         application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json";
 
     #[test]
-    fn the_first_clause_that_is_served_wins() {
+    fn the_first_supported_accept_clause_wins() {
         use Representation::{Partial, Plain, Table};
         let (object, list) = (Shape::Object, Shape::List);
         for (accept, shape, expected) in [

@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn field_selectors_select() {
+    fn field_selectors_are_parsed_and_matched() {
         let value_of = |field: &str| match field {
             "metadata.name" => "main".to_owned(),
             "spec.path" => "a,b=c".to_owned(),

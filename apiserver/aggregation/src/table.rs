@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ages_are_written_as_people_know_them() {
+    fn ages_are_formatted_like_kubectl() {
         let now = Timestamp::from_second(2_000_000_000).unwrap();
         for (seconds, text) in [
             (-5, "0s"),

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_reload_installs_what_has_changed_and_skips_half_a_rotation() {
+    async fn a_reload_installs_changed_files_and_skips_an_incomplete_rotation() {
         let [(old, old_key), (new, new_key)] = [2030, 2040].map(issue);
         let (sender, expiries) = mpsc::channel();
         let certificate = ServingCertificate::new(ClientAuth::None)

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_gets_only_its_share_and_all_together_only_the_total() {
+    fn per_client_and_total_limits_are_enforced() {
         let shares = Shares::new(3, 2);
         let permits = ["a", "a", "a", "b", "c"].map(|client| shares.try_acquire(client));
         let granted = permits.each_ref().map(Option::is_some);

@@ -162,7 +162,7 @@ async fn the_handshake_and_the_first_request_have_a_deadline() {
 }
 
 #[tokio::test]
-async fn the_idle_timeout_closes_half_a_second_request_and_spares_a_watch() {
+async fn the_idle_timeout_closes_an_incomplete_second_request_but_not_a_watch() {
     let limits = Limits {
         idle: Some(Duration::from_millis(500)),
         ..NO_TIMEOUTS

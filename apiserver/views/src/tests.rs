@@ -181,7 +181,7 @@ async fn every_listed_name_can_be_got_and_its_diff_needs_the_right_permission() 
 }
 
 #[tokio::test]
-async fn two_plans_run_eight_wait_and_the_rest_is_told_to_come_back() {
+async fn two_plans_run_eight_queue_and_further_ones_are_rejected() {
     let queue = Queue::new();
     let running = [queue.slot().await.unwrap(), queue.slot().await.unwrap()];
     let mut waiting: Vec<_> = (0..8).map(|_| Box::pin(queue.slot())).collect();
@@ -258,7 +258,7 @@ fn directory_of(writer: &Publisher<BranchView>) -> Directory {
 }
 
 #[tokio::test]
-async fn a_reader_gets_the_status_store_as_it_is_and_without_one_nothing_is_projected() {
+async fn the_status_store_is_projected_only_on_demand() {
     let (directory, writer) = (DirectoryWriter::new(), Publisher::new(view(0)));
     let (projector, views) = Projector::new(directory.reader(), Arc::new(Fixed::default()), || {
         Timestamp::UNIX_EPOCH
@@ -284,7 +284,7 @@ async fn a_reader_gets_the_status_store_as_it_is_and_without_one_nothing_is_proj
 }
 
 #[tokio::test]
-async fn an_open_watch_gets_changes_that_no_request_asks_for() {
+async fn an_open_watch_receives_changes_without_further_requests() {
     let (directory, writer) = (DirectoryWriter::new(), Publisher::new(view(0)));
     let planner = Arc::new(Fixed::default());
     let (projector, views) = Projector::new(directory.reader(), planner, Timestamp::now);

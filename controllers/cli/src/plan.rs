@@ -365,7 +365,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_that_fails_tells_what_is_written_already() {
+    fn a_failed_write_lists_the_written_and_the_remaining_files() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("file"), "").unwrap();
         let edits = ["a.yaml", "b/c.yaml", "file/d.yaml", "e.yaml"].map(|path| FileEdit {

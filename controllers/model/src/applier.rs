@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_applier_knows_its_objects() {
+    fn an_applier_owns_only_objects_with_its_tracking_mark() {
         let flux = Applier::parse("Kustomization/flux-system/apps").unwrap();
         let argo = Applier::parse("Application/argocd/apps").unwrap();
         let of_flux = |name: &str| ApplierOwner::Flux {

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn the_identity_provider_names_a_person_and_the_username_stands_in() {
+    fn the_author_comes_from_identity_claims_and_falls_back_to_the_username() {
         let full = actor("alice", Some("Alice Smith"), Some("alice@example.com"));
         assert_eq!(
             (full.name.as_str(), full.email.as_str()),
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn every_text_becomes_a_name_and_an_address_that_git_takes() {
+    fn any_string_is_sanitized_to_a_valid_git_name_and_email() {
         let long = "é".repeat(300);
         for (name, email, expected) in [
             ("Alice <root>", "<a@b.io>", ("Alice root", "a@b.io")),
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_a_username_is_its_author_is_legal_and_has_an_address() {
+    fn any_username_yields_a_valid_author_with_an_email() {
         for username in [
             "<>",
             "\n",
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_and_unresolved_differ() {
+    fn operator_and_unresolved_authors_have_different_signatures() {
         let committer = Signature::default();
         assert_eq!(Author::Operator.signature(&committer), committer);
         assert_eq!(

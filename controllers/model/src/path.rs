@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_contain_and_overlap_by_whole_parts() {
+    fn containment_and_overlap_compare_whole_path_segments() {
         let apps = FolderPath::new("apps").unwrap();
         let file = RepoPath::new("apps/a.yaml").unwrap();
         assert_eq!(apps.strip(&file), Some("a.yaml"));

@@ -226,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_prints_what_where_and_what_next() {
+    fn a_refusal_prints_its_cause_location_and_remedy() {
         let refusal = Refusal {
             code: RefusalCode::UnsupportedContent,
             issue: Some(IssueKind::InvalidYaml),

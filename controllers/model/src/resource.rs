@@ -223,7 +223,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_that_would_protect_nothing_is_found() {
+    fn a_sensitive_entry_that_matches_no_type_is_detected() {
         let wrong = ["v1/configmaps", "core/configmaps", "widgets.example.com"];
         assert_eq!(Sensitivity::parse(wrong).unwrap_err(), wrong);
         let sensitivity =
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_that_names_a_kind_is_found_with_the_resource_that_is_meant() {
+    fn a_sensitive_entry_that_names_a_kind_suggests_its_resource() {
         let served = [("", "configmaps", "ConfigMap"), ("x.io", "sheep", "Sheep")];
         let served = served.map(|(group, resource, kind)| ServedType {
             type_id: TypeId::new(group, resource),
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_collection_holds_what_its_scope_covers() {
+    fn a_collection_contains_the_objects_in_its_scope() {
         let namespace = Namespace::new("a").unwrap();
         let collection = Collection {
             type_id: TypeId::new("", "configmaps"),

@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_means_something_to_the_folder_is_escaped() {
+    fn a_reserved_file_name_is_escaped() {
         for (name, sensitive, expected) in [
             ("kustomization", false, "%6Bustomization.yaml"),
             ("Kustomization", false, "%4Bustomization.yaml"),

@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kubernetes_refuses_is_refused() {
+    fn selectors_that_kubernetes_rejects_are_rejected() {
         for bad in [
             requirement("team", "In", &[]),
             requirement("team", "Exists", &["x"]),

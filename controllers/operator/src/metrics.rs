@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_family_says_what_it_means_and_when_to_act() {
+    fn every_metric_family_documents_its_meaning_and_when_to_act() {
         let rows = Metrics::describe().unwrap();
         assert!(rows.len() > 20, "{}", rows.len());
         for row in &rows {

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_default_route_is_always_its_own_providers() {
+    fn a_default_route_always_belongs_to_its_provider() {
         assert_eq!(
             AuditRoute::of(&key("platform", "local"), None)
                 .unwrap()
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn other_routes_go_to_the_oldest_carrier_and_ties_to_the_lower_uid() {
+    fn other_routes_go_to_the_oldest_provider_and_ties_to_the_lower_uid() {
         let old = carrier("b", 1, "z");
         assert_eq!(
             holder("shared", &[carrier("a", 2, "a"), old.clone()]).unwrap(),
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_default_that_is_too_long_says_what_to_set() {
+    fn an_overlong_default_route_error_names_the_field_to_set() {
         let long = key("ns", &"n".repeat(252));
         let error = AuditRoute::of(&long, None).unwrap_err();
         assert_eq!(error.length, 255);

@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_crosses_slashes_and_matches_nothing_too() {
+    fn a_star_matches_slashes_and_the_empty_string() {
         for (pattern, branch, expected) in [
             ("feature/*", "feature/checkout/v2", true),
             ("*", "any/thing", true),
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_is_a_whole_segment_and_the_only_special_thing() {
+    fn partial_segment_variables_and_other_special_syntax_are_rejected() {
         for (pattern, message) in [
             (
                 "teams/{namespace}/*",
@@ -352,7 +352,7 @@ mod tests {
     proptest! {
         /// The matcher agrees with the obvious recursive definition.
         #[test]
-        fn matching_equals_its_definition(pattern in "[ab/*]{1,8}", branch in "[ab]{1,3}(/[ab]{1,3}){0,2}") {
+        fn matching_agrees_with_a_recursive_reference_matcher(pattern in "[ab/*]{1,8}", branch in "[ab]{1,3}(/[ab]{1,3}){0,2}") {
             fn defined(pattern: &[u8], text: &[u8]) -> bool {
                 match pattern.split_first() {
                     None => text.is_empty(),

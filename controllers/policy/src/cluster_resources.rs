@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wildcard_needs_the_wildcard() {
+    fn a_wildcard_rule_needs_a_wildcard_grant() {
         for item in [named(&["*"], &["nodes"]), named(&[""], &["*"])] {
             assert!(refusal(item.clone(), &["nodes", ROLES]).is_some());
             assert!(refusal(item, &["*"]).is_none());
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn omitted_groups_are_judged_by_what_they_would_watch() {
+    fn omitted_groups_are_checked_against_the_types_they_would_watch() {
         let here = TypeId::new("rbac.authorization.k8s.io", "clusterroles");
         let there = TypeId::new("example.io", "clusterroles");
         assert!(

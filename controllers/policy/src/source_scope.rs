@@ -249,7 +249,7 @@ mod tests {
     proptest! {
         /// Grants combine by union: order and repetition never matter, and more entries never allow less.
         #[test]
-        fn order_never_matters(mut entries in proptest::collection::vec("[abc]|\\*", 0..6), asked in "[abcd]") {
+        fn the_union_of_scopes_ignores_order_and_repetition(mut entries in proptest::collection::vec("[abc]|\\*", 0..6), asked in "[abcd]") {
             let as_texts = |entries: &[String]| -> NamespaceUnion {
                 union(&entries.iter().map(String::as_str).collect::<Vec<_>>())
             };

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_proof_and_a_correction_do_not_wait() {
+    fn the_first_remote_status_and_a_repository_change_are_written_at_once() {
         let here = repository("here");
         let old = proof("elsewhere", 1_000);
         let new = proof("here", 1_001);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_proof_waits_for_the_floor() {
+    fn a_newer_remote_status_waits_for_the_minimum_interval() {
         let here = repository("here");
         let published = proof("here", 1_000);
         let proved = proof("here", 31_000);
@@ -144,7 +144,7 @@ mod tests {
     proptest! {
         /// Whatever the pace of proofs, two writes are a minute apart, and the last proof gets out.
         #[test]
-        fn writes_are_a_floor_apart(gaps in proptest::collection::vec(1u64..50_000, 1..60)) {
+        fn status_writes_are_at_least_the_minimum_interval_apart(gaps in proptest::collection::vec(1u64..50_000, 1..60)) {
             let here = repository("here");
             let (mut now, mut published, mut written) = (1_000, None, None);
             let mut writes = Vec::new();

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_list_reports_what_came_what_changed_and_what_went() {
+    fn a_relist_reports_added_changed_and_deleted_objects() {
         let changes = differences(
             list(&[("same", "1"), ("changed", "1"), ("gone", "1")]),
             list(&[("same", "1"), ("changed", "2"), ("new", "1")]),

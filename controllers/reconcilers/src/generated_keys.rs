@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_added_only_to_a_secret_that_is_meant_for_it() {
+    fn a_key_is_generated_only_in_a_secret_that_allows_it() {
         let is_writable = |secret: Value| {
             let secret = serde_json::from_value(secret).unwrap();
             check_writable(&secret, |name| name == "passphrase").is_ok()

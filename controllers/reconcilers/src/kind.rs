@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_object_comes_back_and_keeps_its_memory_unless_it_is_gone() {
+    async fn an_object_is_requeued_and_keeps_its_state_unless_it_is_gone_or_panics() {
         assert_eq!(looks("steady").await, [1, 2]);
         assert_eq!(looks("failing").await, [1, 2]);
         assert_eq!(looks("gone").await, [1, 1]);

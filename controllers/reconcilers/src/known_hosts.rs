@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn without_any_host_key_only_the_flag_lets_a_session_begin() {
+    fn ssh_without_a_host_key_is_allowed_only_by_the_flag() {
         let mut settings = crate::fixtures::settings();
         for (default, named) in [
             (None, "--default-known-hosts-configmap"),

@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_stands_for_the_steady_interval_unless_something_changed() {
+    fn a_success_is_cached_for_the_steady_interval_unless_an_input_changes() {
         let due = |stamp, asked, now| is_due(&proved(), stamp, asked, now, STEADY, FIRST);
         assert!(!due("a", false, 200_000));
         assert!(due("a", false, 301_000));
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_wait_longer_each_time_up_to_five_minutes() {
+    fn failures_back_off_up_to_five_minutes() {
         let waits: Vec<u64> = (1..=7)
             .map(|failures| failed(failures).valid_for(STEADY, FIRST).as_secs())
             .collect();
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_do_not_all_wait_equally_long() {
+    fn retry_delays_are_jittered() {
         let wait = |rng| Proof { rng, ..failed(6) }.valid_for(STEADY, FIRST);
         assert_eq!(wait(29_999), Duration::from_millis(270_001));
         assert_eq!(wait(30_000), Duration::from_secs(300));
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_names_a_time_is_left_alone_until_then() {
+    fn retry_after_is_honoured() {
         let due =
             |stamp, asked, now| is_due(&asked_for_patience(0), stamp, asked, now, STEADY, FIRST);
         assert!(!due("a", false, 590_000));

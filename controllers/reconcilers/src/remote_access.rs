@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn another_version_of_the_secret_is_another_stamp() {
+    fn a_new_secret_version_changes_the_stamp() {
         let url = "https://git.example.com/o/r.git";
         let stamp = |version| {
             access(url, &secret(version, &[("bearerToken", "t")]), false)
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn other_host_keys_are_another_stamp_too() {
+    fn new_host_keys_change_the_stamp() {
         let url = "https://git.example.com/o/r.git";
         let plain = access(url, &secret("1", &[("bearerToken", "t")]), false).unwrap();
         let stamp = |stamp: &str| {
@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_that_a_server_names_is_kept_and_told() {
+    fn retry_after_is_kept_and_reported() {
         let failed = |wait: Option<u64>| {
             let retry_after = wait.map(Duration::from_secs);
             let words = "too many requests".to_owned();
@@ -386,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_used_says_so_without_showing_it() {
+    fn an_unusable_credential_is_reported_without_its_content() {
         let user_only = secret("1", &[("username", "hunter2")]);
         let fault = access("https://git.example.com/o/r", &user_only, false).unwrap_err();
         assert!(
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blank_committer_is_the_default_and_any_other_is_made_legal() {
+    fn a_blank_committer_is_the_default_and_any_other_is_sanitized() {
         let of = |name: &str, email: &str| {
             let mut provider = provider("https://git.example.com/o/r");
             provider.spec.commit =
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_committer_is_completed_with_the_default() {
+    fn a_partial_committer_is_completed_with_the_default() {
         let committer = committer(&provider("https://git.example.com/o/r"));
         assert_eq!(
             (committer.name.as_str(), committer.email.as_str()),

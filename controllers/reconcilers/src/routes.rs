@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_labels_of_a_namespace_count() {
+    fn only_label_changes_of_a_namespace_trigger_reconciles() {
         let stores = stores();
         assert!(namespace(&change(labelled("true"), labelled("true")), &stores).is_empty());
         let expected = [
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_wakes_dependants_when_ready_moves_and_nobody_else() {
+    fn a_status_change_wakes_dependants_only_when_ready_changes() {
         let stores = stores();
         let branch = |status: &str, reason: &str| git_branch_live(ready(status, reason));
         let moved = change(branch("False", "Progressing"), branch("True", "Succeeded"));
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_that_comes_or_goes_concerns_its_branch_and_its_siblings() {
+    fn creating_or_deleting_a_target_wakes_its_branch_and_its_siblings() {
         let stores = stores();
         let gone = Change {
             before: Some(Arc::new(apps(json!({})))),
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_that_leaves_a_route_wakes_those_who_stay_on_it() {
+    fn a_provider_that_leaves_a_route_wakes_the_other_providers_on_it() {
         let stores = stores();
         let mut elsewhere = local("own", "other/p");
         elsewhere.metadata.generation = Some(2);
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_for_a_fresh_look_counts_as_the_owners_change() {
+    fn a_new_reconcile_request_counts_as_a_change_by_the_owner() {
         let asked = json!({"metadata": {"annotations": {crds::REQUESTED_AT: "now"}}});
         assert!(owner_changed(&change(apps(json!({})), apps(asked.clone()))));
         assert!(!owner_changed(&change(apps(asked.clone()), apps(asked))));

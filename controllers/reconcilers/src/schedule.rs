@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn the_earliest_request_counts_and_one_look_serves_all() {
+    fn wakeups_coalesce_into_one_at_the_earliest_time() {
         let mut schedule = Schedule::default();
         schedule.wake(place("a"), 50);
         schedule.wake(place("a"), 10);
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_that_is_worked_on_waits_and_is_not_forgotten() {
+    fn a_wakeup_during_a_reconcile_is_deferred_and_not_lost() {
         let mut schedule = Schedule::default();
         schedule.wake(place("a"), 0);
         schedule.take(0);
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_waits_longest_goes_first() {
+    fn the_longest_waiting_object_is_reconciled_first() {
         let mut schedule = Schedule::default();
         schedule.wake(place("a"), 7);
         schedule.wake(place("b"), 3);

@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_patch_holds_what_differs_and_null_for_what_is_gone() {
+    fn a_status_patch_has_changed_fields_and_null_for_removed_ones() {
         let before = json!({"a": 1, "b": {"x": 1, "y": 2}, "c": [1, 2], "d": "gone"});
         let after = json!({"a": 1, "b": {"x": 1, "y": 3}, "c": [1], "e": null});
         assert_eq!(

@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_that_only_grows_or_shrinks_may_wait_longer_than_the_first_and_the_last_edit() {
+    fn count_changes_are_debounced_longer_unless_from_or_to_zero() {
         let within = |before: usize, now: usize| {
             let (before, now) = (view(&[("a", before)]), view(&[("a", now)]));
             let wakes = branch_wakes(&now.key, Some(&before), &now);
@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_view_is_looked_at_with_pauses_only_while_it_is_busy() {
+    async fn a_view_is_throttled_only_while_it_changes_rapidly() {
         let publisher = status_store::Publisher::new(0);
         let (mut reader, mut streak) = (publisher.reader(), Streak::default());
         let mut delay_after = async |quiet| {
@@ -427,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn a_push_wakes_its_branch_when_the_floor_of_its_status_allows() {
+    fn a_push_wakes_its_branch_after_the_minimum_status_interval() {
         let at = |proved_at| BranchView {
             base: Some(status_store::BaseView {
                 commit: None,
@@ -447,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn only_those_are_woken_whose_status_repeats_what_changed() {
+    fn only_objects_whose_status_shows_the_change_are_woken() {
         let before = view(&[("a", 0), ("b", 0)]);
         let busy = BranchView {
             queued: 7,

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_equal_value_wakes_nobody_and_a_new_one_does() {
+    async fn readers_are_notified_only_when_the_value_changes() {
         let publisher = Publisher::new(1);
         let mut reader = publisher.reader();
         assert!(!publisher.set(1));

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_branch_is_asked_for_its_own_key_each_time() {
+    fn each_branch_uses_its_own_signing_key_source() {
         let keys = Keys::default();
         let signing = BranchSigning {
             stamp: "somewhere".to_owned(),
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_that_moves_leaves_its_keys_for_what_it_wrote_before() {
+    fn a_moved_target_leaves_its_keys_with_its_previous_branch() {
         let keys = Keys::default();
         let has = |on: &str| keys.on(&branch(on)).encryption(&target()).is_some();
         keys.set([ordered("main", true)].into_iter(), |_| true);

@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_is_told_once_to_each_actor_and_again_after_a_restart() {
+    fn a_target_is_sent_once_to_each_actor_and_again_after_a_restart() {
         let mut placements = Placements::default();
         let one = order("live", 1);
         let (branch, source) = (one.branch.clone(), one.source.clone());
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_order_is_told_again_and_a_moved_one_names_where_it_was() {
+    fn a_changed_order_is_sent_again_and_a_move_returns_the_old_placement() {
         let mut placements = Placements::default();
         placements.set(order("live", 1));
         assert_eq!(placements.set(order("live", 2)), None);

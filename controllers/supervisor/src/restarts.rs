@@ -112,13 +112,13 @@ mod tests {
     }
 
     #[test]
-    fn a_long_run_makes_the_failures_before_it_forgotten() {
+    fn a_long_run_resets_the_backoff() {
         let short = Duration::from_secs(599);
         assert_eq!(waits(&[short, short, STEADY, short]), [1, 2, 1, 2]);
     }
 
     #[test]
-    fn another_order_does_not_bring_the_start_forward() {
+    fn a_new_order_does_not_shorten_the_backoff() {
         let mut restarts = Restarts::default();
         let now = Instant::now();
         assert_eq!(restarts.replace(&live(), "new"), Some("new"));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_forgotten_is_not_started_and_begins_with_the_first_wait() {
+    fn forgetting_an_actor_cancels_its_restart_and_resets_its_backoff() {
         let mut restarts = Restarts::default();
         let now = Instant::now();
         restarts.later(live(), "one", Duration::ZERO, now);

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn only_leftovers_are_found_and_a_missing_folder_holds_none() {
+    fn only_stray_stores_are_listed_and_a_missing_directory_has_none() {
         let data = stores(&["a", "b", ".removed-1-a"]);
         let kept = BTreeSet::from([uid("a")]);
         for folder in leftovers(data.path(), &kept).unwrap() {
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_goes_with_its_branch_and_no_other_does() {
+    fn only_the_journal_of_a_deleted_branch_is_removed() {
         let data = tempfile::tempdir().unwrap();
         std::fs::create_dir(journals(data.path())).unwrap();
         for name in ["a", "b", "c"] {
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_is_out_of_the_way_before_it_is_removed() {
+    fn a_store_is_renamed_before_it_is_removed() {
         let data = stores(&["a", "b"]);
         let aside = set_aside(data.path(), &uid("a"), 7).unwrap().unwrap();
         assert_eq!(left(data.path()), [".removed-7-a", "b"]);

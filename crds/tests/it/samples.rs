@@ -56,7 +56,7 @@ fn through_its_type(value: &Value) -> Value {
 }
 
 #[test]
-fn samples_lose_nothing_in_the_types() {
+fn samples_round_trip_through_the_rust_types() {
     for folder in ["", "complete"] {
         for (file, sample) in samples(folder) {
             assert_eq!(through_its_type(&sample), sample, "{}", file.display());
@@ -65,7 +65,7 @@ fn samples_lose_nothing_in_the_types() {
 }
 
 #[test]
-fn both_sets_hold_all_ten_kinds() {
+fn both_sample_sets_contain_all_ten_kinds() {
     let all: BTreeSet<String> = crds::all()
         .into_iter()
         .map(|crd| crd.spec.names.kind)
@@ -120,7 +120,7 @@ fn value_paths(value: &Value, at: &str, into: &mut BTreeSet<String>) {
 }
 
 #[test]
-fn complete_samples_hold_every_settable_field() {
+fn complete_samples_set_every_settable_field() {
     let samples = samples("complete");
     for crd in crds::all() {
         let kind = &crd.spec.names.kind;

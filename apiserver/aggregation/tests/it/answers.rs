@@ -69,7 +69,7 @@ const WIDGETS: &str = "/apis/example.test/v1/widgets";
 const RED: &str = "/apis/example.test/v1/namespaces/red/widgets";
 
 #[test]
-fn an_object_is_complete() {
+fn get_returns_the_object_with_its_type_and_metadata() {
     let (code, object) = get(&format!("{RED}/a"), "application/json");
     assert_eq!(code, 200);
     assert_eq!(
@@ -143,7 +143,7 @@ fn lists_select_and_keep_their_order() {
 }
 
 #[test]
-fn versions_are_honoured() {
+fn list_honours_resource_version_and_resource_version_match() {
     let (_, list) = get(WIDGETS, "application/json");
     let current: u64 = list["metadata"]["resourceVersion"]
         .as_str()
@@ -214,7 +214,7 @@ fn tables_carry_what_kubectl_needs() {
 }
 
 #[test]
-fn metadata_alone_is_served() {
+fn partial_object_metadata_is_served() {
     let (_, list) = get(
         RED,
         "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io",
@@ -230,7 +230,7 @@ fn metadata_alone_is_served() {
 }
 
 #[test]
-fn refusals_have_code_reason_and_sentence() {
+fn errors_have_a_code_a_reason_and_a_message() {
     let not_found = "the server could not find the requested resource";
     for (target, accept, code, reason, message) in [
         (
@@ -333,7 +333,7 @@ fn writes_are_not_allowed() {
 }
 
 #[test]
-fn discovery_comes_in_both_forms_and_is_tagged() {
+fn discovery_is_served_in_legacy_form_and_aggregated_with_an_etag() {
     let response = send(&Method::GET, "/apis", &[("accept", AGGREGATED)]);
     assert_eq!(response.headers()["content-type"], AGGREGATED);
     let tag = response.headers()["etag"].to_str().unwrap().to_owned();
@@ -359,7 +359,7 @@ fn discovery_comes_in_both_forms_and_is_tagged() {
 }
 
 #[test]
-fn openapi_addresses_hold_the_hash() {
+fn openapi_urls_contain_the_document_hash() {
     let (_, index) = get("/openapi/v3", "application/json");
     let url = index["paths"]["apis/example.test/v1"]["serverRelativeURL"]
         .as_str()
@@ -397,7 +397,7 @@ fn openapi_addresses_hold_the_hash() {
 }
 
 #[test]
-fn warnings_reach_the_reader_and_people_get_indented_text() {
+fn warnings_are_returned_and_interactive_clients_get_indented_json() {
     let response = send(
         &Method::GET,
         "/apis/example.test/v1/racks",
@@ -412,7 +412,7 @@ fn warnings_reach_the_reader_and_people_get_indented_text() {
 }
 
 #[test]
-fn a_list_by_name_is_judged_as_one_object() {
+fn a_list_by_name_is_authorized_for_that_name() {
     let group = group();
     for (path, query, expected) in [
         (RED, "", ("list", Some("red"), None)),

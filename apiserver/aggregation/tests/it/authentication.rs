@@ -57,7 +57,7 @@ fn refused(authentication: &Authentication) -> bool {
 const JANE: &[(&str, &str)] = &[("X-Remote-User", "jane"), ("X-Remote-Group", "dev")];
 
 #[test]
-fn the_front_proxy_says_who_asks() {
+fn front_proxy_headers_identify_the_user() {
     let front = Authority::new("front-proxy-ca");
     let trust = trust(&[&front], None);
     let proxy = front.client("front-proxy-client", &[]);
@@ -78,7 +78,7 @@ fn the_front_proxy_says_who_asks() {
 }
 
 #[test]
-fn the_clusters_own_components_come_without_groups() {
+fn a_user_without_groups_gets_system_authenticated_unless_anonymous() {
     let front = Authority::new("front-proxy-ca");
     let trust = trust(&[&front], None);
     let proxy = front.client("front-proxy-client", &[]);
@@ -97,7 +97,7 @@ fn the_clusters_own_components_come_without_groups() {
 }
 
 #[test]
-fn forged_headers_are_never_believed() {
+fn forged_identity_headers_are_never_trusted() {
     let (front, clients, evil) = (
         Authority::new("front-proxy-ca"),
         Authority::new("client-ca"),
@@ -145,7 +145,7 @@ fn forged_headers_are_never_believed() {
 }
 
 #[test]
-fn a_proxy_that_names_nobody_is_nobody() {
+fn a_proxy_request_without_a_username_is_rejected() {
     let front = Authority::new("front-proxy-ca");
     let trust = trust(&[&front], None);
     let proxy = front.client("front-proxy-client", &[]);
@@ -159,7 +159,7 @@ fn a_proxy_that_names_nobody_is_nobody() {
 }
 
 #[test]
-fn an_empty_list_of_names_allows_any_certificate_of_the_authority_and_no_other() {
+fn empty_allowed_names_accept_any_certificate_of_the_proxy_ca_only() {
     let (front, evil) = (Authority::new("front-proxy-ca"), Authority::new("evil"));
     let mut data = trust_data(&[&front], None);
     data.insert("requestheader-allowed-names".to_owned(), "[]".to_owned());
@@ -177,7 +177,7 @@ fn an_empty_list_of_names_allows_any_certificate_of_the_authority_and_no_other()
 }
 
 #[test]
-fn while_authorities_are_replaced_both_are_believed() {
+fn both_cas_are_trusted_during_a_rotation() {
     let (old, new) = (
         Authority::new("front-proxy-ca"),
         Authority::new("front-proxy-ca"),
@@ -195,7 +195,7 @@ fn while_authorities_are_replaced_both_are_believed() {
 }
 
 #[test]
-fn nothing_is_believed_before_the_configuration_was_read() {
+fn no_certificate_is_trusted_before_the_configuration_is_read() {
     let front = Authority::new("front-proxy-ca");
     let proxy = front.client("front-proxy-client", &[]);
     let found = ask(Some(&proxy), JANE, None);
@@ -206,7 +206,7 @@ fn nothing_is_believed_before_the_configuration_was_read() {
 }
 
 #[test]
-fn a_uid_header_counts_only_if_it_is_named() {
+fn a_uid_header_is_read_only_if_it_is_configured() {
     let front = Authority::new("front-proxy-ca");
     let mut data = trust_data(&[&front], None);
     data.remove("requestheader-uid-headers");
@@ -261,7 +261,7 @@ fn tokens_are_reviewed_and_other_schemes_refused() {
 }
 
 #[test]
-fn without_direct_access_only_the_front_proxy_counts() {
+fn without_direct_access_only_the_front_proxy_is_accepted() {
     let (front, clients) = (
         Authority::new("front-proxy-ca"),
         Authority::new("client-ca"),
@@ -288,7 +288,7 @@ fn without_direct_access_only_the_front_proxy_counts() {
 }
 
 #[test]
-fn no_later_code_sees_identity_headers() {
+fn identity_headers_are_stripped_from_the_request() {
     let front = Authority::new("front-proxy-ca");
     let mut sent = headers(&[
         ("Authorization", "Bearer abc"),
@@ -307,7 +307,7 @@ fn no_later_code_sees_identity_headers() {
 }
 
 #[test]
-fn a_configuration_that_cannot_be_used_says_which_key() {
+fn an_invalid_trust_configuration_names_the_bad_key() {
     let front = Authority::new("front-proxy-ca");
     for (key, value) in [
         ("requestheader-client-ca-file", "no pem at all"),
@@ -330,7 +330,7 @@ fn a_configuration_that_cannot_be_used_says_which_key() {
 }
 
 #[test]
-fn a_cluster_without_aggregation_or_client_authority_is_fine() {
+fn a_configuration_without_a_proxy_ca_or_client_ca_is_valid() {
     let config = TrustConfig::parse(&std::collections::BTreeMap::new()).unwrap();
     assert!(config.front_proxy.is_none() && config.clients.is_empty());
 }

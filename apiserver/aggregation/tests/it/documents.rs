@@ -26,7 +26,7 @@ fn compare(name: &str, value: &Value) {
 }
 
 #[test]
-fn discovery_is_as_recorded() {
+fn discovery_matches_the_golden_files() {
     let group = group();
     compare("groups.json", &discovery::groups(&group));
     compare("group.json", &discovery::one_group(&group));
@@ -35,7 +35,7 @@ fn discovery_is_as_recorded() {
 }
 
 #[test]
-fn openapi_is_as_recorded() {
+fn openapi_matches_the_golden_files() {
     let group = group();
     // The metadata schemas are the cluster's own and long; the rest is ours.
     let shorten = |mut document: Value, place: &str| {
@@ -94,7 +94,7 @@ fn every_reference_resolves_and_every_field_is_described() {
 }
 
 #[test]
-fn version_2_has_only_what_it_knows() {
+fn openapi_v2_has_no_v3_keywords() {
     let text = openapi::version_2(&group()).to_string();
     for keyword in ["nullable", "oneOf", "anyOf", "#/components"] {
         assert!(!text.contains(keyword), "{keyword}");

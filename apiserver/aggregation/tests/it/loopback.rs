@@ -224,7 +224,7 @@ fn jane() -> Vec<(&'static str, String)> {
 }
 
 #[tokio::test]
-async fn only_the_front_proxy_may_say_who_asks() {
+async fn only_the_front_proxy_may_set_identity_headers() {
     let running = start(Limits::STANDARD).await;
     let proxy = running.front.client("front-proxy-client", &[]);
     let wrong_name = running.front.client("somebody", &[]);
@@ -257,7 +257,7 @@ async fn only_the_front_proxy_may_say_who_asks() {
 }
 
 #[tokio::test]
-async fn a_client_certificate_speaks_for_itself_and_its_headers_are_ignored() {
+async fn a_client_certificate_identifies_the_user_and_identity_headers_are_ignored() {
     let running = start(Limits::STANDARD).await;
     let bob = running.clients.client("bob", &["ops"]);
     let (code, body) = running.ask(Some(&bob), H2, RED, &jane()).await;
@@ -293,7 +293,7 @@ async fn a_person_in_four_hundred_groups_is_served() {
 }
 
 #[tokio::test]
-async fn the_cluster_reads_documents_without_a_review() {
+async fn discovery_documents_need_no_access_review() {
     let running = start(Limits::STANDARD).await;
     let proxy = running.front.client("front-proxy-client", &[]);
     let as_user = |name: &str| [("x-remote-user", name.to_owned())];
@@ -402,7 +402,7 @@ async fn a_new_serving_certificate_is_used_by_the_next_connection() {
 }
 
 #[tokio::test]
-async fn readiness_falls_before_service_ends_and_the_rest_drains() {
+async fn shutdown_fails_readiness_first_and_then_drains_requests() {
     let mut running = start(Limits::STANDARD).await;
     let proxy = running.front.client("front-proxy-client", &[]);
     running.leaving.cancel();
@@ -433,7 +433,7 @@ async fn readiness_falls_before_service_ends_and_the_rest_drains() {
 }
 
 #[tokio::test]
-async fn too_many_reads_are_refused_and_documents_and_administrators_get_through() {
+async fn the_concurrency_limit_rejects_reads_but_exempts_discovery_and_administrators() {
     let limits = Limits {
         requests: 1,
         answer: Duration::from_secs(5),

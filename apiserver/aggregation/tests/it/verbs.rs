@@ -172,7 +172,7 @@ fn ready(watch: &mut Watch) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn pages_show_one_state_until_the_history_forgets_it() {
+async fn pages_show_one_snapshot_until_the_continue_token_expires() {
     let mut server = Server::with(&["a", "b", "c"]);
     let (_, first, _) = server.send("limit=2", None).await;
     assert_eq!(names(&first), ["a", "b"]);
@@ -255,7 +255,7 @@ async fn objects_enter_and_leave_the_selection_of_a_watch() {
 }
 
 #[tokio::test]
-async fn a_reader_that_falls_behind_the_history_is_told_to_list_again() {
+async fn a_watch_that_falls_behind_the_history_expires() {
     let mut server = Server::with(&[]);
     let mut watch = server.watch("").await;
     server.overflow_history();

@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_healthy_push_is_never_false() {
+    fn applied_is_never_false_during_a_healthy_push() {
         let (applied, applying) = ((Some(true), Reason::Applied), (None, Reason::Applying));
         let pushed = due(&[ApplyReason::ForeignCommit]);
         assert_eq!(shown(&due(&[]), None, |_| {}), applied);
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_that_is_held_back_is_false_with_its_cause() {
+    fn applied_is_false_with_the_cause_while_a_commit_is_held_back() {
         use PublicationErrorKind::{Credential, PushRefused};
         let pushed = due(&[ApplyReason::ForeignCommit]);
         let unread = ApplierView {

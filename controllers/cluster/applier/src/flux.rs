@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dependency_is_awaited_and_undoes_no_success() {
+    fn an_unready_dependency_is_awaited_and_does_not_undo_a_success() {
         let waiting = |suspend| {
             let mut object = object(suspend, ["t", "t"], "False");
             object["status"]["conditions"][0]["reason"] = json!("DependencyNotReady");

@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_successor_restores_what_the_first_holder_found() {
+    fn a_successor_claim_restores_the_original_state_of_the_applier() {
         let (flux, argo) = ("Kustomization/f/a", "Application/a/a");
         let policy = |automated: Value| json!({"syncPolicy": {"automated": automated}});
         for (applier, spec, resumes) in [
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn an_applier_that_a_person_stopped_is_not_taken_and_neither_is_one_released_while_paused() {
+    fn an_applier_stopped_by_a_user_or_released_while_paused_is_not_held() {
         for applier in ["Kustomization/f/a", "Application/a/a"] {
             let hold = hold(applier, "c");
             let is_flux = hold.applier.kind == ApplierKind::Flux;
@@ -334,7 +334,7 @@ mod tests {
 
     /// The fixture has appliers that were stopped before their claims, which the first release held all the same.
     #[test]
-    fn a_hold_of_the_first_release_carries_on() {
+    fn a_hold_written_by_the_first_release_stays_valid() {
         let stored = include_str!("../tests/fixtures/holds-1.json");
         let stored: Vec<Value> = serde_json::from_str(stored).unwrap();
         for (applier, mut object) in ["Kustomization/f/a", "Application/a/a"]
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_switch_that_a_manifest_declares_is_never_patched() {
+    fn a_suspend_or_sync_setting_declared_in_a_manifest_is_never_patched() {
         let flux = hold("Kustomization/f/a", "c");
         let owned = |manager: &str, operation: &str| {
             let fields = json!({"f:spec": {

@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_passing_read_error_is_no_change() {
+    fn a_transient_read_error_does_not_count_as_changed_inputs() {
         let sources = json!({"substituteFrom": [{"kind": "Secret", "name": "s"}]});
         let inputs = read(
             ApplierKind::Flux,

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn both_spellings_of_a_revision_name_their_commit() {
+    fn both_revision_formats_yield_the_commit() {
         let commit = "a".repeat(40);
         for revision in [format!("refs/heads/main@sha1:{commit}"), commit.clone()] {
             assert_eq!(commit_of(&revision).unwrap().as_str(), commit);

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_match_and_credentials_are_not_kept() {
+    fn equivalent_urls_match_and_credentials_are_dropped() {
         let repository = RepositoryUrl::new("https://host/acme/x.git").unwrap().id();
         let main = BranchName::new("main").unwrap();
         for url in [

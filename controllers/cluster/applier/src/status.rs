@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_writer_published_is_what_the_next_one_gets() {
+    fn apply_state_round_trips_through_the_claim_status() {
         let commit = |digit: &str| CommitId::new(digit.repeat(40)).unwrap();
         let view = status_store::ApplierView {
             repair_pending: true,

@@ -178,7 +178,7 @@ async fn an_old_scale_entry_does_not_confirm_a_later_scale_that_changed_nothing(
 }
 
 #[tokio::test(start_paused = true)]
-async fn concurrent_patches_with_the_same_result_name_nobody() {
+async fn concurrent_patches_with_the_same_result_stay_unresolved() {
     let both = [
         event("ann", "patch", 0, object("7")),
         event("ben", "patch", 5, object("7")),
@@ -312,7 +312,7 @@ async fn only_the_create_names_the_creator() {
 }
 
 #[tokio::test]
-async fn the_status_of_a_route_tells_the_three_silences_apart() {
+async fn route_status_distinguishes_no_delivery_unused_route_and_transport_failure() {
     let (resolver, _) = resolver_with(100, 100);
     assert_eq!(resolver.route_status("s"), RouteStatus::NoAuditDelivery);
     resolver.insert(facts(&[event("ann", "create", 0, object("1"))]));

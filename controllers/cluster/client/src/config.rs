@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_program_is_told_of_no_proxy() {
+    async fn a_credential_plugin_receives_no_proxy_url() {
         let exec = "exec: {apiVersion: client.authentication.k8s.io/v1, command: /bin/true, \
                     provideClusterInfo: true}";
         let loaded = config(kubeconfig(SERVER, exec)).await.unwrap();
@@ -280,14 +280,14 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_of_its_own_is_seen() {
+    fn a_proxy_url_in_the_kubeconfig_is_detected() {
         let own = kubeconfig(&format!("{SERVER}, proxy-url: 'http://p:1'"), "token: t");
         assert!(in_use(&own).is_some_and(names_a_proxy));
         assert!(!in_use(&kubeconfig(SERVER, "token: t")).is_some_and(names_a_proxy));
     }
 
     #[tokio::test]
-    async fn what_makes_no_client_is_named_and_not_quoted() {
+    async fn an_invalid_kubeconfig_error_names_the_bad_field() {
         let _installed = rustls::crypto::ring::default_provider().install_default();
         for (cluster, user, expected) in [
             (

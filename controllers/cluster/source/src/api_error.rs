@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_and_reasons_decide_what_a_status_means() {
+    fn a_status_is_classified_by_code_and_reason() {
         let cases = [
             (
                 json!({"code": 410, "reason": "Expired"}),
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_asks_for_patience_gets_it() {
+    fn retry_after_is_read_from_the_status() {
         let status = json!({"code": 429, "message": "too many requests", "details": {"retryAfterSeconds": 7}});
         let api_error = ApiError::from_status(&serde_json::from_value(status).unwrap());
         assert_eq!(api_error.retry_after, Some(Duration::from_secs(7)));
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unreadable_answer_is_not_quoted() {
+    fn an_undecodable_response_is_not_quoted() {
         let secret = r#"{"data": "hunter2"}"#;
         let unreadable = serde_json::from_str::<std::collections::BTreeMap<String, u8>>(secret);
         let api_error = ApiError::from(kube::Error::SerdeError(unreadable.unwrap_err()));

@@ -498,7 +498,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_no_path_can_hold_is_shown_escaped() {
+    fn a_name_that_is_invalid_in_a_path_is_shown_escaped() {
         let shown = |name: &[u8]| {
             let rule = "";
             let name = name.into();
@@ -511,7 +511,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_below_a_folder_are_those_of_the_whole_that_lie_in_it() {
+    fn the_diff_of_a_folder_equals_the_full_diff_restricted_to_it() {
         let files = |files: &[(&str, &[u8])]| -> FilesInMemory {
             let files = files.iter().map(|(at, bytes)| (path(at), *bytes));
             files.collect()
@@ -537,7 +537,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_is_a_change() {
+    fn a_diff_contains_only_changed_entries() {
         let before = FilesInMemory::from_iter([
             (path("a/b.yaml"), *b"1"),
             (path("a/c.yaml"), *b"2"),

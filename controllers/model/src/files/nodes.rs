@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn names_come_change_and_go_as_in_a_sorted_map() {
+    fn insert_update_and_remove_behave_like_a_sorted_map() {
         let (mut nodes, mut map) = (Nodes::default(), BTreeMap::new());
         for step in 0..1_500 {
             // Each name three times, in an order that jumps about.

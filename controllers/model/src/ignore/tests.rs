@@ -146,14 +146,14 @@ fn a_pattern_that_hides_everything_makes_the_file_invalid() {
 }
 
 #[test]
-fn comments_alone_are_like_no_file() {
+fn a_file_with_only_comments_ignores_nothing() {
     let comments = rules("# docs/\n\n   \n#a.yaml\r\n\n");
     assert_eq!(comments, IgnoreRules::default());
     assert!(!comments.is_ignored("docs/a.yaml", false));
 }
 
 #[test]
-fn a_path_has_a_pattern_that_hides_it_alone() {
+fn the_pattern_for_a_path_ignores_only_that_path() {
     for (path, other) in [
         ("a/b.yaml", "c/a/b.yaml"),
         ("a*.yaml", "ab.yaml"),

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn short_values_and_the_type_are_no_reason() {
+    fn annotations_that_repeat_a_short_value_or_the_secret_type_are_kept() {
         let annotations =
             json!({"user": "admin", "type": "kubernetes.io/basic-auth", "path": "a\\b"});
         assert_eq!(left_out("Secret", secret(), &annotations), [""; 0]);
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn every_text_of_another_sensitive_type_is_a_value() {
+    fn every_string_of_a_custom_sensitive_type_counts_as_secret() {
         let object = json!({"spec": {"users": [{"password": "heron 41 value"}]}});
         let annotations = json!({"copy": "was heron 41 value", "other": r#"{"data":{}}"#});
         assert_eq!(left_out("Database", object, &annotations), ["copy"]);

@@ -34,7 +34,7 @@ fn withheld(live: &LiveObject) -> Vec<String> {
 }
 
 #[test]
-fn takes_out_what_the_server_owns_and_keeps_every_other_field() {
+fn server_owned_fields_are_removed_and_all_others_kept() {
     let object = live(
         "",
         "configmaps",
@@ -80,7 +80,7 @@ fn takes_out_what_the_server_owns_and_keeps_every_other_field() {
 }
 
 #[test]
-fn an_item_of_a_list_answer_gets_its_type() {
+fn a_list_item_gets_its_api_version_and_kind() {
     let object = live(
         "apps",
         "deployments",
@@ -120,7 +120,7 @@ fn service(spec: &Value, fields: &Value) -> LiveObject {
 }
 
 #[test]
-fn allocated_addresses_and_ports_go_and_those_that_a_person_set_stay() {
+fn allocated_addresses_and_ports_are_removed_and_explicit_ones_kept() {
     let spec = json!({"clusterIP": "10.0.0.7", "clusterIPs": ["10.0.0.7"], "ipFamilies": ["IPv4"],
         "ports": [{"port": 80, "protocol": "TCP", "nodePort": 30001}, {"port": 81, "protocol": "TCP", "nodePort": 30002}]});
     let set = json!({"f:ports": {"k:{\"port\":81,\"protocol\":\"TCP\"}": {"f:nodePort": {}}}});
@@ -162,7 +162,7 @@ fn a_custom_kind_named_service_keeps_its_fields() {
 }
 
 #[test]
-fn a_bound_volume_goes_and_a_chosen_one_stays() {
+fn a_bound_volume_name_is_removed_and_an_explicit_one_kept() {
     let claim = |manager: &str| {
         live(
             "",
@@ -181,7 +181,7 @@ fn a_bound_volume_goes_and_a_chosen_one_stays() {
 }
 
 #[test]
-fn an_injected_ca_goes_only_where_the_injector_says_so() {
+fn a_ca_bundle_is_removed_only_where_it_is_marked_as_injected() {
     let hook = |annotations: Value| {
         live(
             "admissionregistration.k8s.io",
@@ -203,7 +203,7 @@ fn an_injected_ca_goes_only_where_the_injector_says_so() {
 }
 
 #[test]
-fn a_namespace_has_no_spec_of_its_own() {
+fn the_spec_of_a_namespace_is_removed() {
     let object = live(
         "",
         "namespaces",
@@ -217,7 +217,7 @@ fn a_namespace_has_no_spec_of_its_own() {
 }
 
 #[test]
-fn objects_that_nobody_meant_are_left_out() {
+fn generated_objects_are_left_out() {
     let configmap = |name: &str, extra: Value| {
         let mut metadata = json!({"name": name, "namespace": "n"});
         metadata
@@ -256,7 +256,7 @@ fn objects_that_nobody_meant_are_left_out() {
 }
 
 #[test]
-fn the_digest_follows_content_and_nothing_else() {
+fn the_digest_depends_only_on_content() {
     let at = |version: &str, data: &str| {
         let object = live(
             "",
@@ -284,7 +284,7 @@ fn managed(manager: &str, subresource: &str, fields: Value) -> Value {
 }
 
 #[test]
-fn replicas_that_a_controller_scaled_are_nobodys() {
+fn replicas_set_by_a_controller_are_marked_as_autoscaled() {
     let replicas = json!({"f:spec": {"f:replicas": {}}});
     let deployment = |managers: Value| {
         live(
@@ -325,7 +325,7 @@ fn replicas_that_a_controller_scaled_are_nobodys() {
 }
 
 #[test]
-fn address_families_that_nobody_asked_for_are_filled_in() {
+fn defaulted_ip_families_are_marked_as_filled_in() {
     let service = |fields: Value| {
         live(
             "",
@@ -353,7 +353,7 @@ fn address_families_that_nobody_asked_for_are_filled_in() {
 }
 
 #[test]
-fn records_hold_objects_as_they_are_and_no_digest_of_what_is_withheld() {
+fn objects_round_trip_through_serde_and_withheld_content_has_no_digest() {
     let mut object = live(
         "",
         "configmaps",
@@ -421,7 +421,7 @@ fn managed_by(manager: &str, fields: Value) -> Value {
 }
 
 #[test]
-fn labels_that_steer_a_tool_stay_and_its_bookkeeping_goes() {
+fn tool_configuration_labels_are_kept_and_bookkeeping_is_removed() {
     let labels = json!({"kustomize.toolkit.fluxcd.io/prune": "disabled", "app.kubernetes.io/managed-by": "Helm"});
     let annotations =
         json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "n"});

@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn development_changes_what_is_not_said_otherwise() {
+    fn zap_devel_changes_the_defaults_but_not_explicit_flags() {
         let production = flags(&[]);
         assert_eq!(
             (level(&production), encoder(&production)),
@@ -121,12 +121,12 @@ mod tests {
     }
 
     #[test]
-    fn panic_is_silence() {
+    fn log_level_panic_turns_logging_off() {
         assert_eq!(level(&flags(&["--zap-log-level=panic"])), LevelFilter::OFF);
     }
 
     #[test]
-    fn libraries_stay_quiet_while_the_operator_is_debugged() {
+    fn debug_level_does_not_apply_to_libraries() {
         let filter = filter(LevelFilter::DEBUG).to_string();
         assert!(filter.contains("hyper=info"), "{filter}");
         assert!(filter.contains("debug"), "{filter}");

@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_moment_in_every_form() {
+    fn a_timestamp_is_formatted_in_every_encoding() {
         let time = Timestamp::from_nanosecond(1_700_000_000_123_456_789).unwrap();
         let cases = [
             (TimeEncoding::Epoch, "1700000000.123456"),

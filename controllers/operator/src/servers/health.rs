@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn ready_means_that_the_api_can_be_served_and_nothing_else() {
+    async fn readiness_depends_only_on_serving_the_api() {
         let readiness = Readiness::waiting_for_api();
         let (status, text) = get("/readyz", &readiness).await.unwrap();
         assert_eq!(status, 500);
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn checks_can_be_listed_left_out_and_asked_for_alone() {
+    async fn checks_can_be_listed_excluded_and_queried_individually() {
         let readiness = Readiness::waiting_for_api();
         assert_eq!(
             get("/readyz/not-shutting-down", &readiness)
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn other_paths_are_no_probes() {
+    async fn other_paths_are_not_served_as_probes() {
         for path in ["/", "/metrics", "/healthz/x", "/ready", "healthz"] {
             assert_eq!(get(path, &Readiness::without_api()).await, None, "{path}");
         }

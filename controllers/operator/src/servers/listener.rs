@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_free_port_is_taken_served_and_given_back() {
+    async fn a_listener_binds_serves_and_releases_a_free_port() {
         let bound = bind("test", &listen("127.0.0.1:0").unwrap())
             .await
             .unwrap()
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_taken_address_is_named() {
+    async fn a_bind_error_names_the_address() {
         let bound = bind("test", &listen("127.0.0.1:0").unwrap())
             .await
             .unwrap()

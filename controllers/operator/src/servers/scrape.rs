@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn responses_that_nobody_reads_take_bounded_memory() {
+    fn unread_responses_take_bounded_memory() {
         let registry = Registry::new();
         let gauge = prometheus::IntGauge::new("large", "x".repeat(MAX_UNREAD_BYTES as usize / 2));
         registry.register(Box::new(gauge.unwrap())).unwrap();

@@ -175,7 +175,7 @@ proptest! {
     /// At most one writer exists at any time, whoever gives up keeps others out, and once everybody has asked
     /// and drained, the oldest holds.
     #[test]
-    fn one_writer_at_a_time_and_the_oldest_in_the_end(steps in steps()) {
+    fn at_most_one_writer_runs_and_the_oldest_candidate_eventually_holds(steps in steps()) {
         let all: Vec<_> = ["d", "c", "b", "a"].iter().zip([4, 2, 3, 1]).map(|(name, at)| candidate(name, at)).collect();
         let mut claims = BranchClaims::default();
         for step in steps {

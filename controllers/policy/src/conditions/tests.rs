@@ -22,7 +22,7 @@ fn derived(set: &ConditionSet) -> String {
 }
 
 #[test]
-fn a_stall_beats_progress_beats_convergence() {
+fn stalled_takes_precedence_over_reconciling_and_ready() {
     use Verdict::{Met, Progressing, Stalled, Unknown};
     for (gates, expected) in [
         (&[("A", Met)][..], "True/False/False Succeeded"),
@@ -61,7 +61,7 @@ fn gates_are_shown_with_their_own_reason() {
 }
 
 #[test]
-fn a_time_moves_only_where_a_status_flips() {
+fn last_transition_time_changes_only_with_the_status() {
     let before = set(&[("A", Verdict::Met)]).finish(&[], 1, THEN);
     let mut after = set(&[("A", Verdict::Progressing), ("B", Verdict::Met)]);
     after.note("C", ConditionStatus::Unknown, "Because", "");
@@ -85,7 +85,7 @@ fn a_time_moves_only_where_a_status_flips() {
 }
 
 #[test]
-fn a_note_does_not_count_and_success_can_say_more() {
+fn a_note_does_not_affect_ready_and_success_can_have_its_own_reason() {
     let mut set = set(&[]);
     set.note("FactsReceived", ConditionStatus::Unknown, "RouteUnused", "");
     assert_eq!(set.summary(), Summary::Ready);
@@ -106,7 +106,7 @@ fn reasons_follow_the_schema_and_messages_fit() {
 }
 
 #[test]
-fn a_condition_has_the_shape_of_kubernetes() {
+fn a_condition_serializes_like_a_kubernetes_condition() {
     let condition = &set(&[]).finish(&[], 3, NOW)[0];
     let json = serde_json::to_value(condition).unwrap();
     assert_eq!(
@@ -136,7 +136,7 @@ proptest! {
     /// At most one of the three is True, the pair is always there, and a second pass over its own result
     /// changes nothing.
     #[test]
-    fn the_three_are_exclusive_and_stable(verdicts in any_verdicts()) {
+    fn exactly_one_of_ready_reconciling_and_stalled_is_true_and_stays_so(verdicts in any_verdicts()) {
         let names = ["A", "B", "C", "D", "E", "F"];
         let gates: Vec<_> = names.into_iter().zip(verdicts.iter().copied()).collect();
         let set = set(&gates);

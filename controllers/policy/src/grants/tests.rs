@@ -104,7 +104,7 @@ fn answer<T>(admission: Admission<T>) -> Result<T, (RefusalCode, String)> {
 }
 
 #[test]
-fn one_tenant_end_to_end() {
+fn tenant_grants_admit_the_tenant_and_refuse_other_namespaces() {
     let branches = [Grant {
         consumers: tenants(),
         scope: patterns(&["teams/{consumer.namespace}/*"]),
@@ -206,7 +206,7 @@ fn refusals_name_the_grant() {
 }
 
 #[test]
-fn an_explicit_scope_is_the_whole_scope() {
+fn an_explicit_scope_replaces_the_default() {
     let grants = [Grant {
         consumers: ConsumerNamespaces::Same,
         scope: vec![NamespaceScope::parse("flux-system").unwrap()],

@@ -60,7 +60,7 @@ fn the_later_target_loses_an_equal_or_nested_path() {
 }
 
 #[test]
-fn other_branches_never_conflict_and_a_loser_keeps_nobody_out() {
+fn other_branches_never_conflict_and_a_refused_target_blocks_no_other() {
     let elsewhere = PathClaim {
         branch: branch("other"),
         ..claim("b", 2, "apps")

@@ -76,7 +76,7 @@ fn condition(readiness: &TargetReadiness, type_: &str) -> Condition {
 }
 
 #[test]
-fn each_gate_holds_the_target_back_in_its_own_way() {
+fn each_failed_gate_reports_its_own_reason() {
     use Summary::{Ready, Reconciling, Stalled};
     let not_ready = || ReadyGate::NotReady {
         message: "x".to_owned(),
@@ -233,7 +233,7 @@ fn each_gate_holds_the_target_back_in_its_own_way() {
 }
 
 #[test]
-fn an_outage_explains_itself_before_the_branch_that_it_makes_unready() {
+fn an_outage_takes_precedence_over_the_unready_branch_that_it_causes() {
     let readiness = TargetReadiness {
         outage: Some(Outage {
             intake_paused: true,
@@ -264,7 +264,7 @@ fn an_outage_explains_itself_before_the_branch_that_it_makes_unready() {
 }
 
 #[test]
-fn a_target_is_ready_only_when_its_first_replay_is_in_git_and_says_how_far_it_is() {
+fn a_target_reports_progress_until_its_first_replay_is_pushed() {
     for (progress, message) in [
         (
             FirstReplay::Reading {
@@ -348,7 +348,7 @@ fn branch() -> GitBranchKey {
 }
 
 #[test]
-fn every_problem_says_what_to_do_next() {
+fn every_problem_message_has_a_remedy() {
     let target = TargetKey::new(
         Namespace::new("team-a").unwrap(),
         ObjectName::new("old").unwrap(),
@@ -408,7 +408,7 @@ fn every_problem_says_what_to_do_next() {
 }
 
 #[test]
-fn a_watch_that_is_tried_again_needs_nobody() {
+fn a_failing_watch_is_reconciling_and_a_forbidden_one_is_stalled() {
     let failing = StreamTrouble::Failing {
         message: "configmaps: no connection".to_owned(),
     };
@@ -440,7 +440,7 @@ fn a_watch_that_is_tried_again_needs_nobody() {
 }
 
 #[test]
-fn the_layout_is_told_and_holds_nothing_back() {
+fn the_layout_is_reported_and_does_not_affect_ready() {
     let folder = |path: &str| FolderPath::new(path).unwrap();
     let root = |bases: &[&str]| {
         Layout::Kustomized(RenderRoot {

@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn format_1_is_read_whole() {
+    fn every_field_of_format_1_is_read() {
         let targets = decode(&lease(FORMAT_1)).unwrap();
         assert_eq!(targets.keys().map(shard_of).collect::<Vec<_>>(), [12]);
         let (written, _) = encode("name".to_owned(), None, targets);
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn other_content_is_an_error() {
+    fn an_unknown_or_invalid_format_is_an_error() {
         for text in ["", "{}", r#"{"version":2,"targets":{}}"#] {
             assert!(decode(&lease(text)).is_err(), "{text}");
         }

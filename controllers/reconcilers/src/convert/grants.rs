@@ -198,14 +198,14 @@ mod tests {
     }
 
     #[test]
-    fn an_absent_list_is_the_default_and_an_empty_one_admits_nobody() {
+    fn an_absent_grant_list_is_the_default_and_an_empty_one_admits_none() {
         assert!(admits(&kube_provider(Value::Null), "platform"));
         assert!(!admits(&kube_provider(Value::Null), "team-a"));
         assert!(!admits(&kube_provider(json!([])), "platform"));
     }
 
     #[test]
-    fn a_grant_that_cannot_be_read_admits_nobody() {
+    fn an_invalid_grant_admits_no_namespace() {
         let broken =
             json!([{"consumerNamespaces": {"from": "Selector"}, "sourceNamespaces": ["*"]}]);
         assert!(!admits(&kube_provider(broken), "platform"));

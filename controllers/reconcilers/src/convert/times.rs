@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_go_out_in_whole_seconds_and_come_back() {
+    fn times_round_trip_in_whole_seconds() {
         assert_eq!(text(1_761_038_042_999), "2025-10-21T09:14:02Z");
         assert_eq!(compact_date(1_767_225_600_000), "20260101");
         assert_eq!(millis(&time(1_761_038_042_999)), 1_761_038_042_000);

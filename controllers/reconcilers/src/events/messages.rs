@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_that_went_with_their_branch_are_counted_for_whoever_asks_about_it() {
+    fn changes_dropped_with_a_branch_are_counted_in_a_warning_event() {
         let branch = GitBranchKey::from(&NamespacedName::named("team-a", "live").unwrap());
         let occurrence = Occurrence::GivenUp {
             branch: branch.clone(),
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_names_itself_its_branch_and_its_objects() {
+    fn a_commit_event_names_the_commit_its_branch_and_its_objects() {
         let pending = occurrence_event(
             &Occurrence::Published {
                 target: target(),

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_finds_no_room_is_counted() {
+    fn events_dropped_by_a_full_queue_are_counted() {
         let mut registrar = Registrar::new("test");
         let dropped = DroppedEvents::register(&mut registrar).unwrap();
         let (event_recorder, _unread) = EventRecorder::new(dropped);

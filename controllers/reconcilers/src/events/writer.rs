@@ -238,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_message_is_cut_at_a_character() {
+    fn a_long_message_is_truncated_at_a_character_boundary() {
         let pending = PendingEvent {
             about: ObjectReference::default(),
             warning: false,

@@ -100,7 +100,7 @@ fn holds() -> Observed {
 }
 
 #[test]
-fn a_branch_that_waits_for_its_turn_says_since_when_and_at_which_host() {
+fn a_queued_branch_reports_since_when_and_for_which_host() {
     let mut observed = holds();
     observed.view = Some(Arc::new(view(Publication::Waiting { since: NOW })));
     let status = decision(&observed).status;
@@ -151,7 +151,7 @@ fn fault() -> ProofError {
 }
 
 #[test]
-fn every_way_to_be_not_ready_says_which_one_it_is() {
+fn each_cause_of_not_ready_has_its_own_reason() {
     let cases: [(&str, Observed, &str, Step); 12] = [
         ("well", holds(), "True/False/False Succeeded", Step::Keep),
         (
@@ -275,7 +275,7 @@ fn every_way_to_be_not_ready_says_which_one_it_is() {
 }
 
 #[test]
-fn a_deleted_branch_drains_before_its_finalizer_goes() {
+fn a_deleted_branch_drains_before_its_finalizer_is_removed() {
     let leaving = json!({"metadata": {
         "finalizers": [crds::GIT_BRANCH_FINALIZER], "deletionTimestamp": "2026-01-02T00:00:00Z",
     }});
@@ -295,7 +295,7 @@ fn a_deleted_branch_drains_before_its_finalizer_goes() {
 }
 
 #[test]
-fn the_desk_is_told_what_the_grant_and_the_session_allow() {
+fn a_claim_is_offered_or_withdrawn_according_to_the_grant_and_push_access() {
     let of = |observed: &Observed, before: ClaimState| {
         question(observed, &eligibility(observed), &before)
     };
@@ -345,7 +345,7 @@ fn the_desk_is_told_what_the_grant_and_the_session_allow() {
 }
 
 #[test]
-fn a_branch_that_is_not_admitted_is_never_proved() {
+fn push_access_is_never_checked_for_a_branch_that_is_not_admitted() {
     let refused = Observed {
         provider: Some(Arc::new(provider(&["teams/*"], json!({})))),
         ..holds()
@@ -391,7 +391,7 @@ fn the_remote_is_published_at_once_and_then_once_a_minute() {
 }
 
 #[test]
-fn a_parent_that_is_back_is_reported_until_what_was_held_is_out() {
+fn a_restored_parent_is_reported_until_the_held_objects_are_published() {
     let mut recovering = view(Publication::Healthy);
     recovering.pending.push(status_store::PendingView {
         target: model::TargetKey::from(&place("team-a/apps")),
@@ -437,7 +437,7 @@ fn a_branch_whose_journal_is_not_read_yet_is_not_ready_and_says_why() {
 }
 
 #[test]
-fn a_journal_that_fails_is_told_and_holds_nothing_up() {
+fn a_journal_failure_is_reported_and_does_not_block_mirroring() {
     let journal = |observed: &Observed| {
         let decision = decision(observed);
         let all = decision.status.conditions;

@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn each_fault_says_what_it_is_and_is_looked_at_again_soon() {
+    fn each_error_has_its_own_reason_and_is_retried_soon() {
         let fault = |needs_change| ProofError {
             message: "m".to_owned(),
             needs_change,
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_leaves_the_last_success_where_it_was() {
+    fn a_failure_keeps_the_time_of_the_last_success() {
         let mut ls_remote = observed(Ok(Ok(())));
         let proved = decide(&ls_remote, STEADY, CONVERGING).status;
         assert_eq!(
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_published_and_each_of_its_faults_says_what_it_is() {
+    fn the_public_signing_key_is_published_and_each_key_error_has_its_reason() {
         let secret = || NamespacedName::named("ns", "signing").unwrap();
         let key = "ssh-ed25519 AAAA".to_owned();
         let unusable = SigningError::Unusable {
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_answered() {
+    fn a_reconcile_request_is_acknowledged_in_the_status() {
         let mut ls_remote = observed(Ok(Ok(())));
         ls_remote.request = Some("now".to_owned());
         let status = decide(&ls_remote, STEADY, CONVERGING).status;

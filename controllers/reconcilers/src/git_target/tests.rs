@@ -231,7 +231,7 @@ fn refusal(code: RefusalCode) -> Refusal {
 }
 
 #[test]
-fn a_valid_target_is_asked_for_once_and_ready_when_its_replay_is_in_git() {
+fn a_valid_target_is_started_once_and_ready_when_its_replay_is_pushed() {
     assert_eq!(shown(&new(), "Ready"), "False NotChecked");
     let observed = running();
     assert_eq!(decision(&observed).mirror, Mirror::Unchanged);
@@ -243,7 +243,7 @@ fn a_valid_target_is_asked_for_once_and_ready_when_its_replay_is_in_git() {
 }
 
 #[test]
-fn until_its_replay_is_in_git_it_says_how_far_it_is() {
+fn a_target_reports_progress_until_its_replay_is_pushed() {
     let at = |progress, state| Observed {
         branch_view: Some(branch_view(mirrored(progress), Publication::Healthy)),
         source_view: Some(source_view(state, 1)),
@@ -277,7 +277,7 @@ fn until_its_replay_is_in_git_it_says_how_far_it_is() {
 }
 
 #[test]
-fn each_problem_stops_the_mirror_and_names_itself() {
+fn each_problem_stops_mirroring_with_its_own_reason() {
     let nobody = json!([]);
     for (name, observed, reason) in [
         (
@@ -350,7 +350,7 @@ fn only_an_admitted_older_target_takes_the_folder() {
 }
 
 #[test]
-fn an_outage_is_progress_and_keeps_the_mirror() {
+fn an_outage_is_reported_as_reconciling_and_does_not_stop_mirroring() {
     let failing = Publication::Failing {
         since: NOW - 60_000,
         fault: PublicationErrorKind::Unreachable,
@@ -374,7 +374,7 @@ fn an_outage_is_progress_and_keeps_the_mirror() {
 }
 
 #[test]
-fn refusals_go_to_the_condition_that_they_are_about() {
+fn each_refusal_is_reported_on_its_matching_condition() {
     let with = |code| {
         let view = TargetView {
             refused: vec![refusal(code)],
@@ -452,7 +452,7 @@ fn resolved(placement: Value, layout: Option<LayoutView>) -> Observed {
 }
 
 #[test]
-fn placement_is_dated_by_the_change_also_over_a_restart() {
+fn placement_keeps_the_time_of_its_last_change_across_a_restart() {
     let overlay = Layout::Kustomized(RenderRoot {
         folder: FolderPath::new("apps").unwrap(),
         below: ".".to_owned(),
@@ -528,7 +528,7 @@ fn placement_is_dated_by_the_change_also_over_a_restart() {
 }
 
 #[test]
-fn several_roots_are_no_mode_and_no_stall() {
+fn several_render_roots_clear_the_placement_mode_without_stalling() {
     let roots = ["apps/prod", "apps/test"].map(|path| FolderPath::new(path).unwrap());
     let layout = LayoutView {
         layout: Layout::Ambiguous {
@@ -549,7 +549,7 @@ fn several_roots_are_no_mode_and_no_stall() {
 }
 
 #[test]
-fn suspending_changes_the_order_and_not_the_readiness() {
+fn suspending_reconfigures_the_target_and_keeps_it_ready() {
     let observed = with_subject(running(), |subject| {
         subject.object = target("team-a/apps", "apps", json!({"spec": {"suspend": true}}));
     });
@@ -573,7 +573,7 @@ fn suspending_changes_the_order_and_not_the_readiness() {
 }
 
 #[test]
-fn a_fresh_snapshot_is_asked_for_once_in_a_while() {
+fn resyncs_of_a_collection_are_rate_limited() {
     let view = TargetView {
         resync_needed: vec![collection()],
         ..mirrored(CollectionProgress::Published)
@@ -591,7 +591,7 @@ fn a_fresh_snapshot_is_asked_for_once_in_a_while() {
 }
 
 #[test]
-fn a_request_for_a_fresh_look_is_answered_and_acted_on() {
+fn a_reconcile_request_is_acknowledged_and_checks_the_remote() {
     let observed = Observed {
         request: Some("today".to_owned()),
         ..running()
@@ -605,7 +605,7 @@ fn a_request_for_a_fresh_look_is_answered_and_acted_on() {
 }
 
 #[test]
-fn windows_have_their_defaults() {
+fn commit_windows_have_defaults() {
     let window = |commit: Value| {
         let object = target(
             "team-a/apps",
@@ -628,7 +628,7 @@ fn windows_have_their_defaults() {
 }
 
 #[test]
-fn placement_is_validated_and_every_field_at_fault_is_named() {
+fn placement_validation_names_every_invalid_field() {
     let observed = |placement: Value| {
         with_subject(running(), |subject| {
             let spec = json!({"spec": {"placement": placement}});
@@ -667,7 +667,7 @@ fn placement_is_validated_and_every_field_at_fault_is_named() {
 }
 
 #[test]
-fn where_documents_carry_no_namespace_the_branch_writer_is_told_of_all_that_feed_the_folder() {
+fn without_serialized_namespaces_the_writer_gets_all_source_namespaces() {
     let fed_from = |written: Option<bool>, namespaces: &[&str]| {
         let mut observed = with_subject(running(), |subject| {
             let spec = json!({"spec": {"serializeNamespace": written}});
@@ -718,7 +718,7 @@ fn encryption_context(stamp: &str) -> Prepared {
 }
 
 #[test]
-fn other_keys_are_another_order_and_the_branch_writer_is_told_by_their_stamp() {
+fn changed_keys_reconfigure_the_writer_with_a_new_stamp() {
     let observed = Observed {
         encryption: encryption_context("for a"),
         ..running()

@@ -144,7 +144,7 @@ mod tests {
     const EXEC: &str = "exec: {apiVersion: client.authentication.k8s.io/v1, command: /bin/sh}";
 
     #[test]
-    fn what_would_use_the_operators_pod_is_refused() {
+    fn unsafe_kubeconfig_settings_are_refused_by_default() {
         let strict = KubeConfigPolicy::default();
         for (cluster, user, expected) in [
             (SERVER.to_owned(), "token: t", None),
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn the_installation_can_allow_two_of_them_and_never_a_file() {
+    fn policy_can_allow_exec_and_insecure_tls_but_never_file_references() {
         let lax = KubeConfigPolicy {
             allow_exec: true,
             allow_insecure_tls: true,
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_shows_nothing_of_the_content() {
+    fn an_error_does_not_quote_the_kubeconfig() {
         let text = "users: [{name: hunter2, user: {token: hunter2";
         let fault = check(text.as_bytes(), KubeConfigPolicy::default()).unwrap_err();
         assert!(!fault.to_string().contains("hunter2"), "{fault}");

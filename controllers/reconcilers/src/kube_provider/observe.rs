@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_key_is_the_named_one_or_one_of_the_two_usual_ones() {
+    fn the_kubeconfig_is_read_from_the_named_key_or_a_default_key() {
         let at = NamespacedName::named("ns", "s").unwrap();
         let mut secret = Secret::default();
         let entries = [("value.yaml", "b"), ("mine", "c")];

@@ -95,7 +95,7 @@ const OLD: &str = "2026-01-01T00:00:00Z";
 const NEW: &str = "2026-02-01T00:00:00Z";
 
 #[test]
-fn the_operators_own_identity_takes_the_installers_consent() {
+fn an_in_cluster_provider_must_be_allowed_by_the_installation() {
     let local = provider("platform", None, OLD);
     let ls_remote = observed(&local, &[], in_cluster());
     assert_eq!(
@@ -112,7 +112,7 @@ fn the_operators_own_identity_takes_the_installers_consent() {
 }
 
 #[test]
-fn an_unusable_kubeconfig_says_what_it_does() {
+fn an_unusable_kubeconfig_is_reported_with_its_cause() {
     let local = provider("platform", None, OLD);
     let fault = KubeConfigError::InsecureTlsNotAllowed;
     let ls_remote = observed(&local, &[], Connection::Unusable(fault));
@@ -121,7 +121,7 @@ fn an_unusable_kubeconfig_says_what_it_does() {
 }
 
 #[test]
-fn a_route_of_another_namespace_refuses_and_leaves_validated_alone() {
+fn a_route_held_by_another_namespace_is_refused_without_changing_validated() {
     let old = provider("a", Some("shared"), OLD);
     let new = provider("b", Some("shared"), NEW);
     let ls_remote = observed(&new, &[&old], in_cluster());

@@ -22,7 +22,7 @@ fn public_key(secret: &Secret) -> String {
 }
 
 #[test]
-fn a_new_key_stands_beside_its_public_half_and_leaves_the_rest() {
+fn a_generated_key_is_stored_with_its_public_key_and_keeps_other_entries() {
     let (made, public) = with_new_key(secret(&[("other", "kept")])).unwrap();
     let text = |name: &str| String::from_utf8(made.data.as_ref().unwrap()[name].0.clone()).unwrap();
     assert_eq!(public_key(&made), public);
@@ -33,7 +33,7 @@ fn a_new_key_stands_beside_its_public_half_and_leaves_the_rest() {
 }
 
 #[test]
-fn a_new_key_is_encrypted_where_a_passphrase_stands() {
+fn a_generated_key_is_encrypted_if_the_secret_has_a_passphrase() {
     let (mut made, public) = with_new_key(secret(&[("passphrase", "open sesame\n")])).unwrap();
     assert_eq!(public_key(&made), public);
     let data = made.data.as_mut().unwrap();
@@ -46,7 +46,7 @@ fn a_new_key_is_encrypted_where_a_passphrase_stands() {
 }
 
 #[test]
-fn only_a_secret_without_a_key_lacks_one() {
+fn a_key_counts_as_missing_only_if_the_secret_has_none() {
     for (entries, lacks) in [
         (&[][..], true),
         (&[("signing.pub", "ssh-ed25519 A")], true),
@@ -58,7 +58,7 @@ fn only_a_secret_without_a_key_lacks_one() {
 }
 
 #[test]
-fn what_is_said_of_a_faulty_key_shows_nothing_of_it() {
+fn an_invalid_key_error_does_not_quote_the_key() {
     let text = "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2\n-----END OPENSSH PRIVATE KEY-----\n";
     let (entry, error) = read(&secret(&[("signing.key", text)])).unwrap_err();
     let fault = SigningError::Unusable {
@@ -75,7 +75,7 @@ fn what_is_said_of_a_faulty_key_shows_nothing_of_it() {
 }
 
 #[tokio::test]
-async fn a_key_is_opened_once_for_each_version_of_its_secret() {
+async fn a_key_is_parsed_once_per_secret_version() {
     let (mut made, _) = with_new_key(secret(&[])).unwrap();
     made.metadata.uid = Some("u".to_owned());
     made.metadata.resource_version = Some("1".to_owned());

@@ -118,7 +118,7 @@ const AXES: [&str; 5] = [
 ];
 
 #[test]
-fn a_rule_that_runs_is_ready_on_every_axis() {
+fn a_running_rule_has_all_its_conditions_met() {
     assert_eq!(
         shown(&running(), &AXES),
         [
@@ -140,7 +140,7 @@ fn a_rule_that_runs_is_ready_on_every_axis() {
 }
 
 #[test]
-fn each_axis_can_fail_on_its_own() {
+fn each_condition_can_fail_independently() {
     let blocked = |reason: &str| StreamState::Blocked {
         reason: reason.to_owned(),
         message: "m".to_owned(),
@@ -242,7 +242,7 @@ fn each_axis_can_fail_on_its_own() {
 }
 
 #[test]
-fn a_grant_that_is_gone_refuses_a_running_rule() {
+fn revoking_a_grant_refuses_a_running_rule() {
     let revoked = Observed {
         provider: Some(Arc::new(provider(&["other"]))),
         ..running()

@@ -253,7 +253,7 @@ fn branch_settings() -> writer::Settings {
 }
 
 #[test]
-fn everything_that_is_wrong_says_so_and_recovers_by_itself() -> Result<()> {
+fn misconfigurations_are_reported_and_recover_once_fixed() -> Result<()> {
     let stage = Stage::set()?;
     stage.apply_target()?;
     stage.expect("gittarget/apps", "Validated", "False GitBranchNotFound")?;

@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_cap_new_series_share_one_and_old_ones_go_on() {
+    fn new_series_beyond_the_cap_share_an_overflow_series() {
         let family = family(2);
         family.with(["a", "ok"]).inc();
         family.with(["b", "ok"]).inc();
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forgotten_series_makes_room() {
+    fn a_removed_series_frees_capacity() {
         let family = family(1);
         family.with(["a", "ok"]).inc();
         family.forget(["a", "ok"]);

@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn every_family_gets_the_prefix_and_a_row() {
+    fn every_family_is_prefixed_and_documented() {
         let mut registrar = Registrar::new("product");
         let pushes = registrar.counter(spec("pushes_total", ["branch"])).unwrap();
         let seconds = registrar
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_taken_once_and_must_be_legal() {
+    fn duplicate_and_invalid_names_are_rejected() {
         let mut registrar = Registrar::new("product");
         registrar.counter(spec("a_total", [])).unwrap();
         assert!(registrar.counter(spec("a_total", [])).is_err());

@@ -112,7 +112,7 @@ impl Running {
 }
 
 #[tokio::test(start_paused = true)]
-async fn asking_again_for_a_writer_that_cannot_start_does_not_start_it_sooner() {
+async fn a_repeated_request_does_not_shorten_the_restart_backoff() {
     let data = tempfile::tempdir().unwrap();
     let supervisor = Running::start(settings(data.path(), Duration::from_secs(1)));
     let (remote, tries) = broken();
@@ -137,7 +137,7 @@ async fn asking_again_for_a_writer_that_cannot_start_does_not_start_it_sooner() 
 }
 
 #[tokio::test]
-async fn a_store_goes_with_its_writer_and_one_of_nobody_is_dropped() {
+async fn local_stores_of_deleted_branches_are_removed() {
     let data = tempfile::tempdir().unwrap();
     let store = |name: &str| data.path().join("branches").join(name);
     for name in ["incarnation-1", "existing", "gone"] {
@@ -234,7 +234,7 @@ fn leave_a_journal(data: &Path) -> std::path::PathBuf {
 }
 
 #[tokio::test]
-async fn changes_that_go_with_a_branch_are_told_and_their_journal_goes_at_once() {
+async fn deleting_a_branch_reports_unpublished_changes_and_removes_its_journal() {
     // Once without a writer, once with one that waits for its restart.
     for has_writer in [false, true] {
         let data = tempfile::tempdir().unwrap();
@@ -329,7 +329,7 @@ impl Remote for Hanging {
 }
 
 #[tokio::test]
-async fn a_conversation_that_hangs_is_cut_off_when_the_supervisor_ends() {
+async fn a_hung_git_session_is_aborted_at_shutdown() {
     let data = tempfile::tempdir().unwrap();
     let supervisor = Running::start(settings(data.path(), Duration::from_millis(50)));
     let talk = Arc::new(Talk::default());

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_person_means_is_not_excluded() {
+    fn runtime_types_are_excluded_and_declarative_types_are_not() {
         let ours = ["views.configbutler.ai".to_owned()];
         let excluded = |group, resource| is_excluded(&TypeId::new(group, resource), &ours);
         assert!(excluded("", "pods"));

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn each_check_refuses_by_name() {
+    fn each_failed_check_reports_its_own_reason() {
         let refused = |obstacle| Followability::Refused(vec![obstacle]);
         let cases = [
             (
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shared_kind_and_an_unknown_scope_refuse() {
+    fn a_type_with_a_shared_kind_or_an_unknown_scope_is_not_followable() {
         let facts = ServedResource {
             kinds: BTreeSet::from(["Widget".to_owned()]),
             scope: None,

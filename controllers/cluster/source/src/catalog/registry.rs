@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_type_is_forgotten_only_after_the_grace() {
+    fn a_removed_type_is_forgotten_only_after_the_grace_period() {
         let both = scan(&[("x.io/v1", &["as", "bs"])]);
         let one = scan(&[("x.io/v1", &["as"])]);
         assert_eq!(after(&[(0, both.clone())]), "as.x.io(v1) bs.x.io(v1)");
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_vanishes_from_a_complete_answer_has_the_grace_too() {
+    fn a_group_missing_from_complete_discovery_gets_the_grace_period_too() {
         let both = scan(&[("x.io/v1", &["as"]), ("y.io/v1", &["bs"])]);
         let one = scan(&[("x.io/v1", &["as"])]);
         let answers = [(0, both.clone()), (30, one.clone())];
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_does_not_answer_keeps_its_types_for_as_long_as_it_takes() {
+    fn types_of_an_unavailable_api_service_are_kept_indefinitely() {
         let good = scan(&[("x.io/v1", &["as"])]);
         let bad = scan(&[]).with(stale("x.io/v1", &[]));
         let answers = [(0, good), (30, bad.clone()), (9_000, bad)];
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn an_incomplete_answer_judges_only_what_it_names() {
+    fn incomplete_discovery_keeps_the_groups_that_it_omits() {
         let both = scan(&[("x.io/v1", &["as"]), ("y.io/v1", &["bs"])]);
         let partial = Scan {
             complete: false,

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_becomes_facts() {
+    fn aggregated_discovery_is_parsed_into_a_scan() {
         let group = json!({
             "metadata": {"name": "apps"},
             "versions": [

@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_gives_each_kind_its_schema() {
+    fn an_openapi_document_yields_a_schema_for_each_kind() {
         let gvk = |kind: &str| json!([{"group": "example.com", "version": "v1", "kind": kind}]);
         let scan = scan(&[("example.com/v1", &["widgets", "bolts"])]);
         let of = &scan.group_versions[0];

@@ -128,7 +128,7 @@ fn items_select_types_versions_and_scopes() {
 }
 
 #[test]
-fn a_name_that_selects_nothing_is_told_and_is_no_error() {
+fn a_resource_name_that_selects_nothing_is_reported_without_an_error() {
     let cases = [
         (
             "-|-|widgets|a",
@@ -203,7 +203,7 @@ fn the_older_rule_keeps_its_collections() {
 }
 
 #[test]
-fn of_two_rules_of_one_age_the_lower_name_stays() {
+fn rules_of_equal_age_are_ranked_by_name() {
     let rules = [
         rule("b", 1, &["-|-|configmaps|a"]),
         rule("a", 1, &["-|-|configmaps|a|team=x"]),
@@ -214,7 +214,7 @@ fn of_two_rules_of_one_age_the_lower_name_stays() {
 }
 
 #[test]
-fn a_refused_rule_holds_nothing_back() {
+fn a_refused_rule_blocks_no_other_rule() {
     let rules = [
         rule("a", 1, &["-|-|configmaps|a"]),
         rule("b", 2, &["-|-|configmaps,secrets|*"]),
@@ -324,7 +324,7 @@ fn catalog_after(scans: &[&[(&str, &[&str])]]) -> Catalog {
 }
 
 #[test]
-fn a_wildcard_leaves_out_what_only_a_name_selects() {
+fn a_wildcard_skips_types_that_must_be_selected_by_name() {
     let catalog = catalog_after(&[&[
         ("v1", &["serviceaccounts"]),
         ("configbutler.ai/v1", &["gittargets"]),

@@ -50,7 +50,7 @@ mod tests {
     const DELAY: Duration = Duration::from_secs(2);
 
     #[test]
-    fn waits_stay_near_the_delay_and_follow_the_server() {
+    fn reconnect_delays_are_jittered_and_honour_retry_after() {
         assert_eq!(spread(DELAY, 0.0), Duration::from_millis(1500));
         assert_eq!(spread(DELAY, 1.0), Duration::from_millis(2500));
         let asked = Some(Duration::from_secs(9));

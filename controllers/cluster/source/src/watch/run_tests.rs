@@ -408,7 +408,7 @@ fn is_blocked(reason: &str) -> impl Fn(&StreamState) -> bool + '_ {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_ends_goes_on_where_it_was() {
+async fn a_closed_stream_resumes_from_its_cursor() {
     let mut bench = Bench::start([
         Answer::Closing(vec![added("b", 1), added("a", 2), end(3), modified("a", 4)]),
         Answer::Closing(vec![modified("a", 5)]),
@@ -552,7 +552,7 @@ async fn a_server_without_initial_events_is_listed_page_by_page() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_forbidden_is_told_and_tried_again() {
+async fn a_forbidden_watch_is_reported_and_retried() {
     let mut bench = Bench::start([
         Answer::ApiError(api_error(403, "")),
         Answer::ApiError(api_error(401, "")),
@@ -655,7 +655,7 @@ async fn any_failed_or_unfinished_streaming_list_falls_back_to_list() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_list_that_breaks_off_is_no_snapshot() {
+async fn an_interrupted_list_yields_no_snapshot() {
     let first_page = Page {
         objects: vec![object("a", 1)],
         resource_version: "9".to_owned(),
@@ -676,7 +676,7 @@ async fn a_list_that_breaks_off_is_no_snapshot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cursor_ahead_of_the_server_is_given_up() {
+async fn a_cursor_ahead_of_the_server_is_discarded() {
     let mut bench = Bench::start([
         Answer::Closing(vec![end(900)]),
         Answer::ApiError(status(504, "ResourceVersionTooLarge")),

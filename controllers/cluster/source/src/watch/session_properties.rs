@@ -372,7 +372,7 @@ fn without_leftovers(mirror: &Mirror, cluster: &Cluster) -> Mirror {
 }
 
 #[test]
-fn an_object_that_a_replay_left_out_is_told_when_it_comes_back() {
+fn an_object_left_out_of_a_replay_is_delivered_when_it_returns() {
     let (name, content) = (2, 1);
     let mut run = Run::new();
     for happening in [
@@ -402,7 +402,7 @@ proptest! {
     })]
 
     #[test]
-    fn the_mirror_ends_up_as_the_cluster_is(happenings in prop::collection::vec(happening(), 0..60)) {
+    fn the_mirror_converges_to_the_cluster_state(happenings in prop::collection::vec(happening(), 0..60)) {
         let mut run = Run::new();
         for happening in &happenings {
             run.happen(*happening);

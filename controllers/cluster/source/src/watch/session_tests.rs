@@ -169,7 +169,7 @@ fn initial_events_become_one_sorted_snapshot() {
 }
 
 #[test]
-fn the_last_word_on_an_object_counts_and_a_removal_is_handed_over_behind() {
+fn the_last_initial_event_wins_and_removals_follow_the_snapshot() {
     let mut session = Played::new();
     for event in [
         added("a@1 x"),
@@ -207,7 +207,7 @@ fn the_last_word_on_an_object_counts_and_a_removal_is_handed_over_behind() {
 }
 
 #[test]
-fn what_is_left_out_is_protected_counted_and_never_delivered() {
+fn left_out_objects_are_protected_counted_and_never_delivered() {
     let mut session = Played::new();
     session.play(added("kube-root-ca.crt@1 x"));
     session.play(added("owned@2 x owned"));
@@ -244,7 +244,7 @@ fn what_is_left_out_is_protected_counted_and_never_delivered() {
 }
 
 #[test]
-fn an_object_that_becomes_derived_is_left_alone_and_is_back_when_it_is_not() {
+fn an_object_is_skipped_only_while_a_controller_owns_it() {
     let mut session = Played::live(&["a@1 x"]);
     assert_eq!(
         session.play(modified("a@101 x owned")),
@@ -291,7 +291,7 @@ fn live_events_become_changes_in_order() {
 }
 
 #[test]
-fn a_change_of_only_what_is_taken_out_is_no_change() {
+fn a_change_to_sanitized_fields_only_is_skipped() {
     let mut session = Played::live(&["a@1 x"]);
     assert_eq!(
         session.play(modified("a@101 x status=Ready")),
@@ -314,7 +314,7 @@ fn a_change_of_only_what_is_taken_out_is_no_change() {
 }
 
 #[test]
-fn a_deletion_is_handed_over_once_when_it_is_requested() {
+fn a_deletion_is_delivered_once_when_it_is_requested() {
     let mut session = Played::live(&["a@1 x", "b@2 x going"]);
     assert_eq!(session.play(modified("a@101 x going")), "DELETE a@101");
     assert_eq!(
@@ -332,7 +332,7 @@ fn a_deletion_is_handed_over_once_when_it_is_requested() {
 }
 
 #[test]
-fn a_new_incarnation_is_never_mistaken_for_the_old_one() {
+fn a_recreated_object_is_distinguished_by_its_uid() {
     let mut session = Played::live(&["a@1 x"]);
     session.play(modified("a@101 x going"));
     assert_eq!(
@@ -350,7 +350,7 @@ fn a_new_incarnation_is_never_mistaken_for_the_old_one() {
 }
 
 #[test]
-fn the_cursor_waits_for_the_acceptance() {
+fn the_cursor_advances_only_after_acceptance() {
     let mut session = Played::live(&["a@1 x"]).0;
     let Step::Deliver(_, receipt) = session.on_event(modified("a@101 y")) else {
         panic!("not delivered");
@@ -364,7 +364,7 @@ fn the_cursor_waits_for_the_acceptance() {
 }
 
 #[test]
-fn several_changes_may_be_on_their_way_and_the_cursor_passes_none_of_them() {
+fn the_cursor_stays_behind_all_changes_in_flight() {
     let mut session = Played::live(&["a@1 x"]).0;
     let from = |version: &str| Opening::Resume {
         resource_version: version.to_owned(),
@@ -385,7 +385,7 @@ fn several_changes_may_be_on_their_way_and_the_cursor_passes_none_of_them() {
 }
 
 #[test]
-fn a_snapshot_that_was_not_accepted_is_observed_again() {
+fn an_unaccepted_snapshot_is_replayed() {
     let mut session = Played::new().0;
     session.on_event(added("a@1 x"));
     let step = session.on_event(end(2));
@@ -394,7 +394,7 @@ fn a_snapshot_that_was_not_accepted_is_observed_again() {
 }
 
 #[test]
-fn initial_events_that_were_cut_off_are_worth_nothing() {
+fn interrupted_initial_events_are_discarded() {
     let mut session = Played::new();
     session.play(added("a@1 x"));
     session.0.disconnected();
@@ -406,7 +406,7 @@ fn initial_events_that_were_cut_off_are_worth_nothing() {
 }
 
 #[test]
-fn a_live_stream_goes_on_where_it_was_and_an_expired_one_starts_over() {
+fn a_live_stream_resumes_and_an_expired_one_replays() {
     let mut session = Played::live(&["a@1 x", "b@2 x"]);
     session.play(modified("a@101 y"));
     session.play(modified("b@102 x going"));
@@ -433,7 +433,7 @@ fn a_live_stream_goes_on_where_it_was_and_an_expired_one_starts_over() {
 }
 
 #[test]
-fn skips_have_their_reasons() {
+fn skipped_events_report_their_reason() {
     let mut session = Played::live(&[]);
     let nameless = json!({"metadata": {"resourceVersion": "101"}});
     let step = session

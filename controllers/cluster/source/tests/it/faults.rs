@@ -47,7 +47,7 @@ async fn a_cut_connection_loses_no_event() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_goes_on_after_a_restart_of_the_api_server() {
+async fn a_watch_resumes_after_an_api_server_restart() {
     let corner = Corner::new(own(ControlPlane::start().unwrap()), "expired");
     corner.grant("configmaps");
     corner.write("a", "1");
@@ -103,7 +103,7 @@ async fn a_server_without_streaming_lists_is_listed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_permission_that_comes_later_is_used() {
+async fn a_forbidden_watch_starts_once_permission_is_granted() {
     let corner = Corner::new(shared(), "forbidden");
     corner.write("a", "1");
     let source = RunningSource::start(corner.client(None).await, settings());
@@ -122,7 +122,7 @@ async fn a_permission_that_comes_later_is_used() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_says_whether_it_can_be_used() {
+async fn a_source_reports_the_health_of_its_api_server() {
     let wire = Forwarder::to(&shared().url()).unwrap();
     wire.cut();
     let carol = shared().person(&Person::named("carol")).unwrap();

@@ -88,7 +88,7 @@ async fn a_replay_becomes_a_snapshot_and_live_changes_follow() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_object_enters_and_leaves_with_its_labels() {
+async fn relabelling_moves_an_object_into_and_out_of_the_selection() {
     let corner = Corner::new(shared(), "selected");
     corner.grant("configmaps");
     corner.write("a", "1");
@@ -132,7 +132,7 @@ async fn a_resync_brings_a_fresh_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn targets_are_fed_and_stopped_each_by_itself() {
+async fn targets_are_watched_and_stopped_independently() {
     let corner = Corner::new(shared(), "targets");
     corner.grant("configmaps,secrets");
     corner.write("a", "1");

@@ -38,7 +38,7 @@ fn unresolved(source: &RunningSource, key: &RuleKey) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_type_is_found_when_it_comes_and_let_go_when_it_goes() {
+async fn installing_and_removing_a_crd_starts_and_stops_its_watch() {
     let corner = Corner::new(shared(), "types");
     corner.grant("configmaps,widgets");
     let source = RunningSource::start(corner.client(None).await, settings());

@@ -61,7 +61,7 @@ fn text(identity: &NewIdentity) -> String {
 }
 
 #[test]
-fn only_age_that_is_enabled_turns_encryption_on() {
+fn encryption_is_on_only_if_age_is_enabled() {
     let secret = json!({"name": "keys"});
     for off in [
         json!(null),
@@ -76,7 +76,7 @@ fn only_age_that_is_enabled_turns_encryption_on() {
 }
 
 #[test]
-fn what_cannot_work_names_its_field() {
+fn an_invalid_encryption_spec_names_its_field() {
     let enabled = |recipients: Value| json!({"age": {"enabled": true, "recipients": recipients}});
     for (encryption, expected) in [
         (
@@ -104,7 +104,7 @@ fn what_cannot_work_names_its_field() {
 }
 
 #[test]
-fn public_keys_and_the_keys_of_the_secret_are_put_together() {
+fn recipients_combine_public_keys_and_the_keys_of_the_secret() {
     let (ours, theirs) = (NewIdentity::generate(), NewIdentity::generate());
     let public = format!(" {} ", theirs.recipient());
     let both = with_secret(json!({"publicKeys": [public, public], "extractFromSecret": true}));
@@ -140,7 +140,7 @@ fn every_agekey_entry_counts_whatever_its_name_with_comments_and_crlf() {
 }
 
 #[test]
-fn a_missing_key_is_made_only_where_the_target_says_so() {
+fn a_missing_key_is_generated_only_with_generate_when_missing() {
     let make = with_secret(json!({"extractFromSecret": true, "generateWhenMissing": true}));
     assert!(matches!(found(&make, None), Found::NoKey));
     assert!(matches!(found(&make, Some(&secret(&[]))), Found::NoKey));
@@ -160,7 +160,7 @@ fn a_missing_key_is_made_only_where_the_target_says_so() {
 }
 
 #[test]
-fn what_is_no_key_is_named_and_not_shown() {
+fn an_invalid_key_error_names_the_entry_without_its_content() {
     let asked = with_secret(json!({"extractFromSecret": true, "generateWhenMissing": true}));
     let contents: [&[u8]; 4] = [
         b"hunter2",
@@ -177,7 +177,7 @@ fn what_is_no_key_is_named_and_not_shown() {
 }
 
 #[test]
-fn a_key_without_a_copy_is_told_until_its_annotation_is_gone() {
+fn the_backup_warning_lasts_until_its_annotation_is_removed() {
     let asked = with_secret(json!({"extractFromSecret": true}));
     let mut secret = secret(&[("a.agekey", text(&NewIdentity::generate()).as_bytes())]);
     secret.metadata.annotations = Some(
@@ -198,7 +198,7 @@ fn a_key_without_a_copy_is_told_until_its_annotation_is_gone() {
 }
 
 #[test]
-fn stamps_tell_keys_apart_and_show_no_private_one() {
+fn stamps_differ_by_key_and_contain_no_private_key() {
     let asked = with_secret(json!({"extractFromSecret": true}));
     let of = |identity: &NewIdentity| {
         usable(&asked, &secret(&[("a.agekey", text(identity).as_bytes())])).stamp()

@@ -172,7 +172,7 @@ async fn relay(listener: TcpListener, server: String, silence: CancellationToken
 }
 
 #[test]
-fn silent_connections_cost_one_request() -> Result<()> {
+fn dead_pooled_connections_fail_only_one_request() -> Result<()> {
     let control_plane = ControlPlane::start()?;
     runtime()?.block_on(async {
         let mut config = config(control_plane.admin()).await?;
