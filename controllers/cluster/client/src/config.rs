@@ -207,14 +207,10 @@ mod tests {
 
     const SERVER: &str = "server: 'https://k.example.com'";
 
-    const CHILD: &str = "KUBE_ACCESS_CHILD";
+    /// Set when the proxy test runs as its own child process.
+    const CHILD: &str = "PROXY_TEST_CHILD";
 
-    /// What the test below runs with variables of its own, because those of a process are everybody's.
-    #[tokio::test]
-    async fn in_an_environment_of_its_own() {
-        if std::env::var_os(CHILD).is_none() {
-            return;
-        }
+    async fn print_client_results() {
         let _installed = rustls::crypto::ring::default_provider().install_default();
         let other = client(
             kubeconfig(SERVER, "token: t"),
@@ -225,47 +221,58 @@ mod tests {
         .map(drop);
         println!("other cluster: {other:?}");
         match own_client(None).await {
-            Ok(_) => println!("own cluster: reached"),
+            Ok(_) => println!("own cluster: Ok"),
             Err(error) => println!("own cluster: {error}"),
         }
     }
 
+    /// Runs the proxy test in a child process and returns its output.
     #[allow(
         clippy::disallowed_methods,
-        reason = "only a process of its own has other variables"
+        reason = "environment variables are shared by all tests of a process"
     )]
     fn with_environment(proxy: &str, kubeconfig: &str) -> String {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("kubeconfig");
         std::fs::write(&path, kubeconfig).unwrap();
         let child = std::process::Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "config::tests::in_an_environment_of_its_own"])
+            .args([
+                "--exact",
+                "config::tests::cluster_clients_ignore_https_proxy",
+            ])
             .arg("--nocapture")
             .env(CHILD, "1")
             .env("HTTPS_PROXY", proxy)
             .env("KUBECONFIG", &path)
             .output()
             .unwrap();
-        String::from_utf8(child.stdout).unwrap()
+        assert!(child.status.success(), "{child:?}");
+        let output = String::from_utf8(child.stdout).unwrap();
+        assert!(output.contains(" 1 passed"), "no test ran: {output}");
+        output
     }
 
-    #[test]
-    fn the_proxy_of_the_environment_is_not_for_clusters() {
+    #[tokio::test]
+    async fn cluster_clients_ignore_https_proxy() {
+        if std::env::var_os(CHILD).is_some() {
+            return print_client_results().await;
+        }
         for proxy in [
             "http://proxy.example.com:3128",
             "socks5://p:1",
             "no address",
         ] {
-            let said = with_environment(proxy, &text(SERVER, "token: t"));
-            for cluster in ["other cluster: Ok", "own cluster: reached"] {
-                assert!(said.contains(cluster), "{proxy}: {said}");
+            let output = with_environment(proxy, &text(SERVER, "token: t"));
+            for cluster in ["other cluster: Ok", "own cluster: Ok"] {
+                assert!(output.contains(cluster), "{proxy}: {output}");
             }
         }
         let proxied = text(&format!("{SERVER}, proxy-url: 'http://p:1'"), "token: t");
-        let said = with_environment("", &proxied);
+        let output = with_environment("", &proxied);
         assert!(
-            said.contains("own cluster: the kubeconfig cannot be used: its cluster has proxy-url"),
-            "{said}"
+            output
+                .contains("own cluster: the kubeconfig cannot be used: its cluster has proxy-url"),
+            "{output}"
         );
     }
 
@@ -274,9 +281,12 @@ mod tests {
         let exec = "exec: {apiVersion: client.authentication.k8s.io/v1, command: /bin/true, \
                     provideClusterInfo: true}";
         let loaded = config(kubeconfig(SERVER, exec)).await.unwrap();
-        let told = loaded.auth_info.exec.unwrap().cluster.unwrap();
-        assert_eq!(told.server.as_deref(), Some("https://k.example.com"));
-        assert_eq!(told.proxy_url, None);
+        let cluster_info = loaded.auth_info.exec.unwrap().cluster.unwrap();
+        assert_eq!(
+            cluster_info.server.as_deref(),
+            Some("https://k.example.com")
+        );
+        assert_eq!(cluster_info.proxy_url, None);
     }
 
     #[test]
