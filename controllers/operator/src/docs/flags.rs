@@ -58,7 +58,7 @@ fn row(name: &str, argument: &Arg) -> String {
 fn default(argument: &Arg) -> String {
     let values = argument.get_default_values().iter();
     let text: String = values.map(|value| value.to_string_lossy()).collect();
-    if text.is_empty() {
+    if text.is_empty() || argument.is_hide_default_value_set() {
         "none".to_owned()
     } else {
         format!("`{}`", cell(&text))

@@ -17,7 +17,7 @@ mod tests {
     use crate::flags::command;
 
     #[test]
-    fn every_flag_and_its_default_stand_on_the_page() {
+    fn flags_page_lists_every_flag_and_its_default() {
         let page = flags();
         for argument in command()
             .get_arguments()
@@ -28,10 +28,11 @@ mod tests {
             assert!(argument.get_help().is_some(), "{name} is not described");
         }
         assert!(page.contains("`8Mi`") && page.contains("REDIS_PASSWORD"));
+        assert!(page.contains("| `--redis-addr=HOST:PORT` | none |"));
     }
 
     #[test]
-    fn every_family_stands_on_the_page() {
+    fn metrics_page_lists_type_and_labels() {
         let page = metrics().unwrap();
         assert!(
             page.contains("| `gitopsreverser_build_info` | gauge | `version`, `commit` |"),

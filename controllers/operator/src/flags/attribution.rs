@@ -1,4 +1,6 @@
 //! Flags for author attribution.
+//!
+//! The hidden defaults, here and of `--redis-addr`, are provisional: `parse` replaces them according to the other flags.
 
 use std::time::Duration;
 
@@ -13,12 +15,17 @@ use super::{BOOL, Flags};
 #[command(next_help_heading = "Attribution")]
 pub struct AttributionFlags {
     /// Set commit authors from audit events; off unless this flag, an audit certificate or `--audit-insecure` is given.
-    #[arg(long, value_name = BOOL, default_value = "true", value_parser = go_bool, action = Set)]
+    #[arg(long, value_name = BOOL, default_value = "true", hide_default_value = true, value_parser = go_bool, action = Set)]
     pub author_attribution: bool,
 
-    /// Transport for audit facts; memory loses them on restart, supports one replica, and is the default without
-    /// `--redis-addr`.
-    #[arg(long, value_name = "TRANSPORT", default_value = "redis")]
+    /// Transport for audit facts; by default redis with `--redis-addr`, and otherwise memory, which loses them on
+    /// restart and supports one replica.
+    #[arg(
+        long,
+        value_name = "TRANSPORT",
+        default_value = "redis",
+        hide_default_value = true
+    )]
     pub author_attribution_transport: Transport,
 
     /// How long an audit fact is kept for matching with a change.

@@ -12,8 +12,8 @@ use super::value::{database_number, go_bool, redis_address, redis_key_prefix, tr
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Redis")]
 pub struct RedisFlags {
-    /// Redis or Valkey for audit facts and for `--journal=redis`; used only when this flag is given.
-    #[arg(long, value_name = "HOST:PORT", default_value = "valkey:6379", value_parser = redis_address)]
+    /// Redis or Valkey for audit facts and for `--journal=redis`.
+    #[arg(long, value_name = "HOST:PORT", default_value = "valkey:6379", hide_default_value = true, value_parser = redis_address)]
     pub redis_addr: String,
 
     /// User to log in as.

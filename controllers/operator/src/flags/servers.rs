@@ -20,7 +20,8 @@ pub struct ServerFlags {
     #[arg(long, value_name = "ADDRESS", default_value = "0", value_parser = listen)]
     pub metrics_bind_address: Listen,
 
-    /// Serve metrics over plain HTTP without authentication, instead of HTTPS with token and access reviews.
+    /// Serve metrics over plain HTTP without authentication, instead of HTTPS with token and access reviews; the chart
+    /// sets it by default.
     #[arg(long, value_name = BOOL, default_value = "false", value_parser = go_bool, action = Set)]
     pub metrics_insecure: bool,
 
