@@ -77,14 +77,14 @@ pub fn pairs(
     found
 }
 
-/// Returns whether items that both lists have stand in another order.
+/// Returns whether the items common to both lists changed their order.
 pub(crate) fn is_reordered(sources: &[Option<usize>]) -> bool {
     !sources.iter().flatten().is_sorted()
 }
 
 /// Returns a merge key that is present and unique in all items of both lists.
 pub(crate) fn merge_key(old: &[Value], new: &[Value]) -> Option<&'static str> {
-    let tells = |items: &[Value], key: &str| {
+    let is_unique = |items: &[Value], key: &str| {
         let mut seen = HashSet::new();
         items.iter().all(|item| {
             let value = item
@@ -95,7 +95,7 @@ pub(crate) fn merge_key(old: &[Value], new: &[Value]) -> Option<&'static str> {
     };
     MERGE_KEYS
         .into_iter()
-        .find(|key| tells(old, key) && tells(new, key))
+        .find(|key| is_unique(old, key) && is_unique(new, key))
 }
 
 /// Returns whether two mappings are probably the same item: they share at least half of their fields, have the same
@@ -116,13 +116,13 @@ pub fn is_similar(old: &Value, new: &Value) -> bool {
     equal * 2 >= longer || (longer == 1 && old.keys().eq(new.keys())) || grew()
 }
 
-/// Two lists, and what tells their items apart.
+/// Two lists and the key that identifies their items.
 struct Alignment<'a> {
     old: &'a [Value],
     new: &'a [Value],
     key: Option<&'static str>,
     similar: &'a dyn Fn(usize, usize) -> bool,
-    /// The items of each list whose key the other one lacks; all where there is no key.
+    /// Per item, whether the other list lacks its key. All `true` without a merge key.
     old_is_free: Vec<bool>,
     new_is_free: Vec<bool>,
 }
@@ -161,7 +161,7 @@ impl<'a> Alignment<'a> {
         let (old_end, new_end) = (old.len() - tail, new.len() - tail);
         let mut steps: Vec<Step> = (0..head).map(|i| Step::Keep(i, i)).collect();
         let (mut i, mut j) = (head, head);
-        let pairs = self.longest(head..old_end, head..new_end);
+        let pairs = self.common_subsequence(head..old_end, head..new_end);
         for (a, b) in pairs.into_iter().chain([(old_end, new_end)]) {
             self.fill_gap(&mut steps, i..a, j..b);
             if a < old_end {
@@ -182,7 +182,7 @@ impl<'a> Alignment<'a> {
             let position = |item: &Value| positions.get(&item[key].to_string()).copied();
             return self.new.iter().map(position).collect();
         }
-        if let Some(found) = self.moved() {
+        if let Some(found) = self.match_reordered() {
             return found;
         }
         let mut found = vec![None; self.new.len()];
@@ -194,9 +194,8 @@ impl<'a> Alignment<'a> {
         found
     }
 
-    /// Finds items without a key again by what they are; nothing where those that both lists have once stand in the
-    /// same order. The others are paired in their order.
-    fn moved(&self) -> Option<Vec<Option<usize>>> {
+    /// Matches unique items by value and the rest in order. Returns `None` if the unique items kept their order.
+    fn match_reordered(&self) -> Option<Vec<Option<usize>>> {
         let (known, wanted) = (positions(self.old), positions(self.new));
         let mut found: Vec<Option<usize>> = vec![None; self.new.len()];
         for (item, position) in &wanted {
@@ -211,21 +210,21 @@ impl<'a> Alignment<'a> {
         let mut free = (0..self.old.len()).filter(|index| !taken.contains(index));
         for (j, slot) in found.iter_mut().enumerate() {
             if slot.is_none() {
-                *slot = free.next().filter(|i| self.may_become(*i, j));
+                *slot = free.next().filter(|i| self.is_compatible(*i, j));
             }
         }
         Some(found)
     }
 
-    /// Pairs what lies between two matches: in place, where the kinds agree and the items are alike. Where as many
-    /// items come as go, one that turns into something else leaves the places of those behind it as they were.
+    /// Pairs compatible items between two matches by position. If both gaps have the same length, an incompatible pair
+    /// is replaced and pairing continues after it.
     fn fill_gap(&self, steps: &mut Vec<Step>, old: Range<usize>, new: Range<usize>) {
-        let keeps_places = old.len() == new.len();
+        let same_length = old.len() == new.len();
         let (mut i, mut j) = (old.start, new.start);
         while i < old.end && j < new.end {
-            if self.may_become(i, j) {
+            if self.is_compatible(i, j) {
                 steps.push(Step::Keep(i, j));
-            } else if keeps_places {
+            } else if same_length {
                 steps.extend([Step::Delete(i), Step::Insert(j)]);
             } else {
                 break;
@@ -236,8 +235,8 @@ impl<'a> Alignment<'a> {
         steps.extend((j..new.end).map(Step::Insert));
     }
 
-    /// Returns whether one item may turn into the other where both stand in the same place.
-    fn may_become(&self, i: usize, j: usize) -> bool {
+    /// Returns whether the old item can be edited into the new one at the same position.
+    fn is_compatible(&self, i: usize, j: usize) -> bool {
         match (&self.old[i], &self.new[j]) {
             (Value::Object(_), Value::Object(_)) => self.key.is_none() || self.is_renamed(i, j),
             (Value::Array(_), Value::Array(_)) => true,
@@ -248,12 +247,12 @@ impl<'a> Alignment<'a> {
         }
     }
 
-    /// Returns whether the items are similar, and none of them is another one's by its key.
+    /// Returns whether the items are similar and neither matches another item by key.
     fn is_renamed(&self, i: usize, j: usize) -> bool {
         self.old_is_free[i] && self.new_is_free[j] && (self.similar)(i, j)
     }
 
-    fn score(&self, i: usize, j: usize, asks_for_similar: bool) -> u32 {
+    fn score(&self, i: usize, j: usize, use_similarity: bool) -> u32 {
         let (old, new) = (&self.old[i], &self.new[j]);
         if same(old, new) {
             return SAME;
@@ -266,24 +265,23 @@ impl<'a> Alignment<'a> {
             });
         if keyed {
             SAME_KEY
-        } else if asks_for_similar && self.is_renamed(i, j) {
+        } else if use_similarity && self.is_renamed(i, j) {
             SIMILAR
         } else {
             0
         }
     }
 
-    /// Returns the pairs of a heaviest common subsequence. What is only similar counts where one of the lists has more
-    /// items than the other; in lists of one length an item is paired with what stands in its place.
-    fn longest(&self, old: Range<usize>, new: Range<usize>) -> Vec<(usize, usize)> {
+    /// Returns the highest-scoring common subsequence. Similarity counts only if the lengths differ.
+    fn common_subsequence(&self, old: Range<usize>, new: Range<usize>) -> Vec<(usize, usize)> {
         let (rows, columns) = (old.len(), new.len());
         if rows == 0 || columns == 0 || rows * columns > MAX_PAIRS {
             return Vec::new();
         }
-        let asks_for_similar = rows != columns && rows * columns <= MAX_SIMILAR;
+        let use_similarity = rows != columns && rows * columns <= MAX_SIMILAR;
         let width = columns + 1;
         let mut best = vec![0_u32; (rows + 1) * width];
-        let score = |i, j| self.score(old.start + i, new.start + j, asks_for_similar);
+        let score = |i, j| self.score(old.start + i, new.start + j, use_similarity);
         for i in (0..rows).rev() {
             for j in (0..columns).rev() {
                 let skip = best[(i + 1) * width + j].max(best[i * width + j + 1]);
@@ -312,7 +310,7 @@ impl<'a> Alignment<'a> {
     }
 }
 
-/// Returns where each item stands, or nothing for one that is there more than once.
+/// Returns the index of each item, or `None` for a duplicate.
 fn positions(items: &[Value]) -> HashMap<String, Option<usize>> {
     let mut positions = HashMap::new();
     for (index, item) in items.iter().enumerate() {

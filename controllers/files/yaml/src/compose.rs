@@ -20,7 +20,7 @@ use super::tree::{Document, Entry, Kind, Node, Problem, ProblemKind, merge_into}
 const MAX_DEPTH: usize = 200;
 /// The maximum number of nodes, including expanded aliases and anchored copies. It bounds memory use.
 const MAX_NODES: usize = 2_000_000;
-/// With its aliases expanded, a text may hold this many times its own size in scalars...
+/// Aliases may expand the input to this multiple of its size...
 const MAX_EXPANSION: usize = 8;
 /// ...or this many bytes, whichever is more.
 const MIN_EXPANDED_BYTES: usize = 4 << 20;
@@ -66,7 +66,7 @@ pub(crate) fn parse_as<T>(
     }
 }
 
-/// Up to so many keys are compared with each other, which is faster than hashing them.
+/// Up to this many keys are compared pairwise, which is faster than hashing them.
 const SMALL_MAPPING: usize = 16;
 
 struct Builder<'a, E = LibyamlEvents<'a>> {
@@ -97,7 +97,7 @@ impl Size {
     }
 }
 
-/// What aliases of an anchor stand for.
+/// The value of an anchor.
 #[derive(Clone)]
 struct Anchored {
     value: Arc<Value>,
@@ -214,8 +214,12 @@ impl<E: Events> Builder<'_, E> {
         })
     }
 
-    /// Makes a node whose content starts after its properties.
-    fn open(&self, properties: &Properties, range: &Range<usize>) -> (Option<Range<usize>>, usize) {
+    /// Returns the range of a node's anchor and tag, and the offset of its content.
+    fn split_properties(
+        &self,
+        properties: &Properties,
+        range: &Range<usize>,
+    ) -> (Option<Range<usize>>, usize) {
         if properties.anchor.is_none() && properties.tag.is_none() {
             return (None, range.start);
         }
@@ -230,7 +234,7 @@ impl<E: Events> Builder<'_, E> {
         style: Style,
         range: Range<usize>,
     ) -> Result<Node, SyntaxError> {
-        let (bytes, mut start) = self.open(&properties, &range);
+        let (bytes, mut start) = self.split_properties(&properties, &range);
         let mut end = range.end;
         if style == Style::Plain && text.is_empty() {
             start = bytes.as_ref().map_or(range.start, |bytes| bytes.end);
@@ -261,7 +265,7 @@ impl<E: Events> Builder<'_, E> {
         Ok(node)
     }
 
-    /// Takes the line break that only padding added out of a block scalar at the end of the text.
+    /// Removes the line break that padding added to a final block scalar.
     fn trim_padding(&self, text: &mut String, start: usize, end: usize) -> Result<(), SyntaxError> {
         if !self.padded || end < self.text.len() {
             return Ok(());
@@ -274,7 +278,7 @@ impl<E: Events> Builder<'_, E> {
                 "it ends in a blank line without a line break",
             ));
         }
-        // The parser ends a line at a lone carriage return; where lines are counted, nothing else does.
+        // The parser treats a lone carriage return as a line break; our line helpers do not.
         if body
             .get(start..)
             .is_some_and(|block| block.replace("\r\n", "").contains('\r'))
@@ -326,7 +330,7 @@ impl<E: Events> Builder<'_, E> {
         value
     }
 
-    /// Returns what a plain scalar means, where that is not its text.
+    /// Resolves a plain scalar. Returns `None` for a string.
     fn plain_value(&mut self, text: &str, offset: usize) -> Option<Value> {
         match resolve(text) {
             Meaning::Text => None,
@@ -338,8 +342,8 @@ impl<E: Events> Builder<'_, E> {
         }
     }
 
-    fn check_collection_tag(&mut self, tag: Option<&str>, own: &str, offset: usize) {
-        if tag.is_some_and(|tag| tag != own && tag != "!") {
+    fn check_collection_tag(&mut self, tag: Option<&str>, expected: &str, offset: usize) {
+        if tag.is_some_and(|tag| tag != expected && tag != "!") {
             self.problem(ProblemKind::UnknownTag, offset);
         }
     }
@@ -351,7 +355,7 @@ impl<E: Events> Builder<'_, E> {
         }
     }
 
-    /// Keeps what the aliases of an anchored node stand for.
+    /// Records the value of an anchored node for its aliases.
     fn close_anchor(&mut self, node: &Node, weight: Size) -> Result<(), SyntaxError> {
         let Some(anchor) = &node.anchor else {
             return Ok(());
@@ -370,7 +374,7 @@ impl<E: Events> Builder<'_, E> {
         range: Range<usize>,
         depth: usize,
     ) -> Result<Node, SyntaxError> {
-        let (bytes, start) = self.open(&properties, &range);
+        let (bytes, start) = self.split_properties(&properties, &range);
         self.check_collection_tag(properties.tag.as_deref(), "tag:yaml.org,2002:seq", start);
         self.open_anchor(&properties);
         let size_before = self.size;
@@ -404,7 +408,7 @@ impl<E: Events> Builder<'_, E> {
         range: Range<usize>,
         depth: usize,
     ) -> Result<Node, SyntaxError> {
-        let (bytes, start) = self.open(&properties, &range);
+        let (bytes, start) = self.split_properties(&properties, &range);
         self.check_collection_tag(properties.tag.as_deref(), "tag:yaml.org,2002:map", start);
         self.open_anchor(&properties);
         let size_before = self.size;
@@ -511,7 +515,7 @@ impl<E: Events> Builder<'_, E> {
                 self.problem(ProblemKind::MergeCollision, entry.key.start);
             }
         }
-        if let Some((first, second)) = first_pair(entries)
+        if let Some((first, second)) = first_duplicate(entries)
             && self.problem.is_none()
         {
             let kind = ProblemKind::DuplicateKey {
@@ -523,14 +527,14 @@ impl<E: Events> Builder<'_, E> {
     }
 }
 
-/// Returns the first entry whose key another one has before it, behind that other one.
-fn first_pair(entries: &[Entry]) -> Option<(&Entry, &Entry)> {
-    let is_twin = |a: &Entry, b: &Entry| a.merge == b.merge && a.name() == b.name();
+/// Returns both entries of the first duplicate key.
+fn first_duplicate(entries: &[Entry]) -> Option<(&Entry, &Entry)> {
+    let same_key = |a: &Entry, b: &Entry| a.merge == b.merge && a.name() == b.name();
     let second = if entries.len() <= SMALL_MAPPING {
         let mut indexes = 1..entries.len();
         indexes.find(|index| {
             let before = &entries[..*index];
-            before.iter().any(|other| is_twin(other, &entries[*index]))
+            before.iter().any(|other| same_key(other, &entries[*index]))
         })
     } else {
         let mut names = HashSet::with_capacity(entries.len());
@@ -538,7 +542,7 @@ fn first_pair(entries: &[Entry]) -> Option<(&Entry, &Entry)> {
         entries.position(|entry| !names.insert((entry.name(), entry.merge)))
     }?;
     let second = &entries[second];
-    let first = entries.iter().find(|entry| is_twin(entry, second))?;
+    let first = entries.iter().find(|entry| same_key(entry, second))?;
     Some((first, second))
 }
 
@@ -550,7 +554,7 @@ fn can_merge(value: &Value) -> bool {
     }
 }
 
-/// Returns whether what stands between two entries ends in the sign of an explicit key.
+/// Returns whether the text before a key ends in the explicit key indicator `?`.
 fn is_explicit_key(lead: &str) -> bool {
     let last = lead
         .rsplit('\n')

@@ -28,14 +28,14 @@ pub(crate) struct Differ<'a> {
     /// From this depth on, a value that differs is replaced whole.
     depth: usize,
     pub(crate) splices: Vec<Splice>,
-    /// The new value of every anchor that has been passed; `None` where the anchor is gone.
+    /// The new value of every anchor visited so far; `None` if it was removed.
     anchors: BTreeMap<String, Option<Value>>,
 }
 
 /// The position of a node within its parent.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NodePosition {
-    pub(crate) under: ParentKind,
+    pub(crate) parent: ParentKind,
     /// The byte after the colon or the dash.
     pub(crate) after: usize,
     pub(crate) flow: bool,
@@ -56,14 +56,14 @@ impl<'a> Differ<'a> {
 
     /// Changes a whole document.
     pub(crate) fn document(&mut self, root: &Node, wanted: &Value) -> Result<(), Uneditable> {
-        let place = NodePosition {
-            under: ParentKind::Key(0),
+        let position = NodePosition {
+            parent: ParentKind::Key(0),
             after: root.start,
             flow: false,
             order: wanted.as_object().map_or(KeyOrder::Root, KeyOrder::of_root),
             depth: 0,
         };
-        self.node(root, wanted, place)
+        self.node(root, wanted, position)
     }
 
     pub(crate) fn splice(&mut self, range: std::ops::Range<usize>, text: impl Into<String>) {
@@ -85,29 +85,29 @@ impl<'a> Differ<'a> {
         &mut self,
         node: &Node,
         wanted: &Value,
-        place: NodePosition,
+        position: NodePosition,
     ) -> Result<(), Uneditable> {
         let equal = !node.has_alias && node.equals(wanted);
-        let whole = place.depth >= self.depth && !node.has_alias;
+        let whole = position.depth >= self.depth && !node.has_alias;
         match (&node.kind, wanted) {
-            _ if equal => self.pass(node),
+            _ if equal => self.keep_anchors(node),
             (Kind::Alias { name, .. }, _) => {
                 let kept = self.anchors.get(name).and_then(Option::as_ref);
                 if !kept.is_some_and(|value| same(value, wanted)) {
-                    self.replace(node, wanted, place)?;
+                    self.replace(node, wanted, position)?;
                 }
             }
             (Kind::Mapping { entries, flow }, Value::Object(map))
                 if !whole && self.shares_key(entries, map) =>
             {
-                self.mapping(node, entries, *flow, map, place)?;
+                self.mapping(node, entries, *flow, map, position)?;
             }
             (Kind::Sequence { items, flow }, Value::Array(values))
                 if !whole && !items.is_empty() && !values.is_empty() =>
             {
-                self.sequence(node, items, *flow, values, place)?;
+                self.sequence(node, items, *flow, values, position)?;
             }
-            _ => self.replace(node, wanted, place)?,
+            _ => self.replace(node, wanted, position)?,
         }
         if let Some(anchor) = &node.anchor {
             self.anchors.insert(anchor.clone(), Some(wanted.clone()));
@@ -116,19 +116,19 @@ impl<'a> Differ<'a> {
     }
 
     /// Records the anchors in an unchanged node.
-    fn pass(&mut self, node: &Node) {
+    fn keep_anchors(&mut self, node: &Node) {
         if let Some(anchor) = &node.anchor {
             self.anchors.insert(anchor.clone(), Some(node.to_value()));
         }
-        self.each_child(node, Self::pass);
+        self.each_child(node, Self::keep_anchors);
     }
 
-    /// Notes that the anchors of a node and below it are gone.
-    pub(crate) fn forget(&mut self, node: &Node) {
+    /// Marks the anchors of a node and its descendants as removed.
+    pub(crate) fn drop_anchors(&mut self, node: &Node) {
         if let Some(anchor) = &node.anchor {
             self.anchors.insert(anchor.clone(), None);
         }
-        self.each_child(node, Self::forget);
+        self.each_child(node, Self::drop_anchors);
     }
 
     pub(crate) fn each_child(&mut self, node: &Node, visit: fn(&mut Self, &Node)) {
@@ -142,8 +142,7 @@ impl<'a> Differ<'a> {
         }
     }
 
-    /// Returns whether entering a mapping keeps anything of it, and can express the wanted one: what a merge key
-    /// brings in cannot be left out again.
+    /// Returns whether a mapping can be edited in place: it keeps at least one entry and every merged key.
     fn shares_key(&self, entries: &[Entry], wanted: &Map<String, Value>) -> bool {
         let mut merges = entries.iter().filter(|entry| entry.merge);
         merges.all(|entry| self.still_merges(&entry.value))
@@ -168,7 +167,7 @@ impl<'a> Differ<'a> {
         }
     }
 
-    /// Returns what the merge keys bring in, with the values that the anchors have by now.
+    /// Returns the entries that merge keys contribute, using the anchors' new values.
     fn merged(&self, entries: &[Entry]) -> Map<String, Value> {
         let mut merged = Map::new();
         for entry in entries.iter().filter(|entry| entry.merge) {
@@ -204,20 +203,20 @@ impl<'a> Differ<'a> {
         entries: &[Entry],
         flow: bool,
         wanted: &Map<String, Value>,
-        place: NodePosition,
+        position: NodePosition,
     ) -> Result<(), Uneditable> {
         let column = column(self.text, node.start);
         for entry in entries {
             match wanted.get(entry.name()) {
-                _ if entry.merge => self.pass(&entry.value),
-                Some(value) => self.entry(entry, value, column, flow, place)?,
+                _ if entry.merge => self.keep_anchors(&entry.value),
+                Some(value) => self.entry(entry, value, column, flow, position)?,
                 None => {
-                    self.forget(&entry.key);
-                    self.forget(&entry.value);
+                    self.drop_anchors(&entry.key);
+                    self.drop_anchors(&entry.value);
                 }
             }
         }
-        let added = self.added(entries, wanted, place.order);
+        let added = self.added(entries, wanted, position.order);
         let kept: Vec<bool> = entries
             .iter()
             .map(|entry| entry.merge || wanted.contains_key(entry.name()))
@@ -227,10 +226,10 @@ impl<'a> Differ<'a> {
         }
         self.delete_entries(entries, &kept);
         for key in added {
-            let at = self.insertion_point(entries, &kept, key, place.order)?;
+            let at = self.insertion_point(entries, &kept, key, position.order)?;
             let text = self
                 .writer
-                .entry(key, &wanted[key], column, place.order.below(key));
+                .entry(key, &wanted[key], column, position.order.below(key));
             self.splice(at..at, text);
         }
         Ok(())
@@ -252,17 +251,17 @@ impl<'a> Differ<'a> {
             }
             return Ok(());
         };
-        let place = NodePosition {
-            under: ParentKind::Key(column),
+        let position = NodePosition {
+            parent: ParentKind::Key(column),
             after,
             flow: flow || mapping.flow,
             order: mapping.order.below(entry.name()),
             depth: mapping.depth + 1,
         };
-        self.node(&entry.value, value, place)
+        self.node(&entry.value, value, position)
     }
 
-    /// Returns the keys that neither an entry nor a merge key brings, in their order.
+    /// Returns the keys to add, in output order.
     fn added<'w>(
         &self,
         entries: &[Entry],
@@ -287,8 +286,7 @@ impl<'a> Differ<'a> {
         added
     }
 
-    /// Deletes entries of a block mapping with their lines. The first key behind a dash shares its line with the
-    /// dash, so the next key is pulled up instead.
+    /// Deletes entries of a block mapping. If the first key shares its line with a dash, the next key moves up.
     fn delete_entries(&mut self, entries: &[Entry], kept: &[bool]) {
         let mut from = 0;
         if !starts_line(self.text, entries[0].start()) {
@@ -308,8 +306,7 @@ impl<'a> Differ<'a> {
         }
     }
 
-    /// Deletes from the middle of a line to the start of what comes next, unless full-line comments stand
-    /// between, which stay on their lines.
+    /// Deletes from the middle of a line up to `next`, keeping any full-line comments in between.
     pub(crate) fn pull_up(&mut self, start: usize, end: usize, next: usize) {
         let rest = line_end(self.text, end);
         if rest < next && self.text[rest..next].contains('#') {
@@ -323,7 +320,7 @@ impl<'a> Differ<'a> {
         self.splice(line_start(self.text, start)..next_line(self.text, end), "");
     }
 
-    /// Finds the line where a new key goes: behind its predecessor in a sorted mapping or a kustomization, else behind
+    /// Finds the line where a new key goes: after its predecessor in a sorted mapping or a kustomization, else behind
     /// the last entry that stays. Never between the first entry and a comment above it.
     fn insertion_point(
         &self,
@@ -343,7 +340,7 @@ impl<'a> Differ<'a> {
                 .into_iter()
                 .find(|order| sorted(*order)),
         };
-        let stays = || {
+        let kept_entries = || {
             entries
                 .iter()
                 .zip(kept)
@@ -351,12 +348,14 @@ impl<'a> Differ<'a> {
                 .map(|(entry, _)| entry)
         };
         let before = order.and_then(|order| {
-            stays().rfind(|entry| !entry.merge && order.compare(entry.name(), key).is_lt())
+            kept_entries().rfind(|entry| !entry.merge && order.compare(entry.name(), key).is_lt())
         });
         if before.is_none() && order == Some(KeyOrder::Kustomization) && entries[0].start() == 0 {
             return Ok(0);
         }
-        let entry = before.or_else(|| stays().next_back()).ok_or(Uneditable)?;
+        let entry = before
+            .or_else(|| kept_entries().next_back())
+            .ok_or(Uneditable)?;
         Ok(next_line(self.text, entry.end()))
     }
 }

@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
+use super::chomping::strip_final_block;
 use super::compose;
 use super::diff::Differ;
 use super::event::SyntaxError;
 use super::layout::Layout;
-use super::settle::settle;
 use super::splice::{self, Splice};
 use super::text::Prepared;
 use super::tree::Document;
@@ -41,7 +41,7 @@ struct EditStrategy {
 }
 
 /// The fallbacks: single values, the same without literal blocks, then whole values at depth two and one.
-const LADDER: [EditStrategy; 4] = [
+const STRATEGIES: [EditStrategy; 4] = [
     EditStrategy {
         blocks: true,
         depth: usize::MAX,
@@ -85,50 +85,49 @@ pub fn edit(text: &str, changes: &[(usize, &Value)]) -> Result<String, EditError
     if wanted.is_empty() {
         return Ok(text.to_owned());
     }
-    if let Some(edited) = climb(&prepared, &documents, &wanted) {
+    if let Some(edited) = try_strategies(&prepared, &documents, &wanted) {
         return Ok(edited);
     }
-    let settled = match documents.split_last() {
+    let stripped = match documents.split_last() {
         Some((last, before)) if wanted.iter().any(|(index, _)| *index == before.len()) => {
-            settle(&prepared, last)
+            strip_final_block(&prepared, last)
         }
         _ => None,
     };
-    let settled = settled.ok_or(EditError::NotExpressible)?;
-    let prepared = Prepared::new(&settled);
+    let stripped = stripped.ok_or(EditError::NotExpressible)?;
+    let prepared = Prepared::new(&stripped);
     let before = documents.iter().map(|document| document.root.to_value());
     let documents = compose::parse(&prepared.body, prepared.padded)?;
     let unchanged = before.eq(documents.iter().map(|document| document.root.to_value()));
     unchanged
-        .then(|| climb(&prepared, &documents, &wanted))
+        .then(|| try_strategies(&prepared, &documents, &wanted))
         .flatten()
         .ok_or(EditError::NotExpressible)
 }
 
 /// Tries the strategies in order and returns the first edit that verifies.
-fn climb(
+fn try_strategies(
     prepared: &Prepared<'_>,
     documents: &[Document],
     wanted: &[(usize, &Value)],
 ) -> Option<String> {
     let body: &str = &prepared.body;
-    for rung in LADDER {
-        let Some(splices) = splices(body, prepared.eol, documents, wanted, rung) else {
+    for strategy in STRATEGIES {
+        let Some(splices) = splices(body, prepared.eol, documents, wanted, strategy) else {
             continue;
         };
         let Some(edited) = splice::apply(body, splices) else {
             continue;
         };
-        let right = |edited: &String| reads_back(body, edited, documents, wanted);
-        if let Some(edited) = endings(prepared, edited).find(right) {
+        let is_valid = |edited: &String| reads_back(body, edited, documents, wanted);
+        if let Some(edited) = endings(prepared, edited).find(is_valid) {
             return Some(edited);
         }
     }
     None
 }
 
-/// Returns the ways in which an edited text may end: as the old one did, and with a line break where that lacked
-/// one, because text in a block may have come to the end that needs it.
+/// Yields the text with its original ending, then with a final newline, which a new block scalar may need.
 fn endings(prepared: &Prepared<'_>, edited: String) -> impl Iterator<Item = String> {
     let complete = prepared.padded.then(|| prepared.mark(edited.clone()));
     std::iter::once(prepared.restore(edited)).chain(complete)
@@ -139,22 +138,21 @@ fn splices(
     eol: &'static str,
     documents: &[Document],
     wanted: &[(usize, &Value)],
-    rung: EditStrategy,
+    strategy: EditStrategy,
 ) -> Option<Vec<Splice>> {
     let mut splices = Vec::new();
     for (index, value) in wanted {
         let root = &documents[*index].root;
         let mut layout = Layout::of(body, eol, root);
-        layout.blocks = rung.blocks;
-        let mut differ = Differ::new(body, layout, rung.depth);
+        layout.blocks = strategy.blocks;
+        let mut differ = Differ::new(body, layout, strategy.depth);
         differ.document(root, value).ok()?;
         splices.extend(differ.splices);
     }
     Some(splices)
 }
 
-/// Reads the edited text and compares every document: the changed ones with what is wanted, the others with
-/// the bytes they had.
+/// Verifies that edited documents have the desired values and all others kept their bytes.
 fn reads_back(
     before: &str,
     after: &str,
@@ -185,7 +183,7 @@ fn reads_back(
         )
 }
 
-/// Returns whether a line break without carriage return got into a text that had none.
+/// Returns whether the edit added a bare LF to a CRLF file.
 fn gained_bare_newline(before: &str, after: &str) -> bool {
     let bare = |text: &str| text.matches('\n').count() - text.matches("\r\n").count();
     before.contains("\r\n") && bare(before) == 0 && bare(after) > 0

@@ -20,7 +20,7 @@ pub fn canonical(object: &Map<String, Value>) -> String {
 /// A formatted value, to follow a key or a dash.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Rendered {
-    /// What stands on the line of the key or the dash; may be empty.
+    /// The text on the line of the key or dash; may be empty.
     pub(crate) head: String,
     /// The lines below, each with its line break; may be empty.
     pub(crate) body: String,
@@ -34,7 +34,7 @@ impl Rendered {
         }
     }
 
-    /// Takes the first line, whose indentation is the line it is put on, apart from the others.
+    /// Splits off the first line and strips its indentation.
     pub(crate) fn split(lines: &str, indent: usize) -> Self {
         let lines = lines.get(indent..).unwrap_or_default();
         let at = lines.find('\n').map_or(lines.len(), |newline| newline + 1);
@@ -45,17 +45,17 @@ impl Rendered {
     }
 }
 
-/// Where a value is put.
+/// The syntax that precedes a value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum ParentKind {
-    /// Behind a key in this column.
+    /// A key in this column.
     Key(usize),
-    /// Behind a dash in this column, with the content in the second one.
+    /// A dash: its column and the column of its content.
     Dash(usize, usize),
 }
 
 impl ParentKind {
-    fn parent(self) -> usize {
+    fn column(self) -> usize {
         match self {
             Self::Key(column) | Self::Dash(column, _) => column,
         }
@@ -68,8 +68,8 @@ pub(crate) struct PreviousStyle {
     pub(crate) style: Option<Style>,
     /// The column of the content of a block scalar.
     pub(crate) block_column: Option<usize>,
-    /// Whether it was text of several lines in quotes.
-    pub(crate) quoted_lines: bool,
+    /// Whether it was a quoted multi-line string.
+    pub(crate) quoted_multiline: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -82,7 +82,7 @@ impl Writer {
         Self { layout }
     }
 
-    /// Writes the entries of a mapping in lines of their own.
+    /// Writes the entries of a block mapping.
     pub(crate) fn entries(
         &self,
         map: &Map<String, Value>,
@@ -112,7 +112,7 @@ impl Writer {
         )
     }
 
-    /// Writes one item of a list; `spacing` is what stands between the dash and the content.
+    /// Writes one list item with `spacing` spaces after the dash.
     pub(crate) fn item(
         &self,
         value: &Value,
@@ -124,12 +124,14 @@ impl Writer {
             (Value::String(text), ItemStyle::Quoted(quote)) if !text.contains('\n') => {
                 Rendered::inline(quote::quoted(text, quote))
             }
-            (Value::Object(_) | Value::Array(_), ItemStyle::Flow { json }) if !has_lines(value) => {
+            (Value::Object(_) | Value::Array(_), ItemStyle::Flow { json })
+                if !has_multiline_string(value) =>
+            {
                 Rendered::inline(self.flow(value, json))
             }
             _ => {
-                let under = ParentKind::Dash(column, column + 1 + spacing);
-                self.value(value, under, PreviousStyle::default(), KeyOrder::Named)
+                let parent = ParentKind::Dash(column, column + 1 + spacing);
+                self.value(value, parent, PreviousStyle::default(), KeyOrder::Named)
             }
         };
         format!(
@@ -142,17 +144,17 @@ impl Writer {
         quote::write(key, None, self.layout.quote, Context::Block)
     }
 
-    /// Writes a value for the place behind a key or a dash.
+    /// Writes a value that follows a key or dash.
     pub(crate) fn value(
         &self,
         value: &Value,
-        under: ParentKind,
-        had: PreviousStyle,
+        parent: ParentKind,
+        previous: PreviousStyle,
         order: KeyOrder,
     ) -> Rendered {
         match value {
-            Value::String(text) => self.string(text, under, had),
-            Value::Object(map) if !map.is_empty() => match under {
+            Value::String(text) => self.string(text, parent, previous),
+            Value::Object(map) if !map.is_empty() => match parent {
                 ParentKind::Key(column) => Rendered {
                     head: String::new(),
                     body: self.entries(map, column + self.layout.step, order),
@@ -161,7 +163,7 @@ impl Writer {
                     Rendered::split(&self.entries(map, content, order), content)
                 }
             },
-            Value::Array(items) if !items.is_empty() => match under {
+            Value::Array(items) if !items.is_empty() => match parent {
                 ParentKind::Key(column) => Rendered {
                     head: String::new(),
                     body: self.items(items, column + self.layout.list_offset),
@@ -177,32 +179,32 @@ impl Writer {
     pub(crate) fn items(&self, items: &[Value], column: usize) -> String {
         items
             .iter()
-            .map(|item| self.item(item, column, 1, ItemStyle::Own))
+            .map(|item| self.item(item, column, 1, ItemStyle::Mixed))
             .collect()
     }
 
-    fn string(&self, text: &str, under: ParentKind, had: PreviousStyle) -> Rendered {
+    fn string(&self, text: &str, parent: ParentKind, previous: PreviousStyle) -> Rendered {
         if self.layout.blocks
-            && !had.quoted_lines
+            && !previous.quoted_multiline
             && quote::fits_block(text)
-            && let Some(block) = self.block(text, under, had)
+            && let Some(block) = self.block(text, parent, previous)
         {
             return block;
         }
         Rendered::inline(quote::write(
             text,
-            had.style,
+            previous.style,
             self.layout.quote,
             Context::Block,
         ))
     }
 
-    /// Writes a literal block, in the columns that an old block had.
-    fn block(&self, text: &str, under: ParentKind, had: PreviousStyle) -> Option<Rendered> {
-        let parent = under.parent();
-        let column = had.block_column.unwrap_or(parent + self.layout.step);
+    /// Writes a literal block, keeping the previous block's indentation.
+    fn block(&self, text: &str, parent: ParentKind, previous: PreviousStyle) -> Option<Rendered> {
+        let outer = parent.column();
+        let column = previous.block_column.unwrap_or(outer + self.layout.step);
         let needs_indicator = text.starts_with([' ', '\n']);
-        let indicator = match (needs_indicator, column.checked_sub(parent)) {
+        let indicator = match (needs_indicator, column.checked_sub(outer)) {
             (false, _) => String::new(),
             (true, Some(width @ 1..=9)) => width.to_string(),
             (true, _) => return None,
@@ -227,7 +229,7 @@ impl Writer {
         })
     }
 
-    /// Writes a value on one line, as it stands inside braces or brackets.
+    /// Writes a value in flow style.
     pub(crate) fn flow(&self, value: &Value, json: bool) -> String {
         match value {
             Value::Null => "null".to_owned(),
@@ -249,7 +251,7 @@ impl Writer {
         }
     }
 
-    /// Writes an entry of a mapping in braces.
+    /// Writes an entry of a flow mapping.
     pub(crate) fn flow_entry(&self, key: &str, value: &Value, json: bool) -> String {
         format!(
             "{}: {}",
@@ -258,12 +260,12 @@ impl Writer {
         )
     }
 
-    pub(crate) fn flow_string(&self, text: &str, had: Option<Style>, json: bool) -> String {
+    pub(crate) fn flow_string(&self, text: &str, previous: Option<Style>, json: bool) -> String {
         if self.layout.json {
             return quote::json(text);
         }
-        let had = if json { Some(Style::Double) } else { had };
-        quote::write(text, had, self.layout.quote, Context::Flow)
+        let previous = if json { Some(Style::Double) } else { previous };
+        quote::write(text, previous, self.layout.quote, Context::Flow)
     }
 }
 
@@ -274,12 +276,12 @@ fn write_number(number: &Number) -> String {
     }
 }
 
-/// Returns whether a string below has several lines: only a block shows them as lines.
-fn has_lines(value: &Value) -> bool {
+/// Returns whether a value contains a multi-line string.
+fn has_multiline_string(value: &Value) -> bool {
     match value {
         Value::String(text) => text.contains('\n'),
-        Value::Array(items) => items.iter().any(has_lines),
-        Value::Object(map) => map.values().any(has_lines),
+        Value::Array(items) => items.iter().any(has_multiline_string),
+        Value::Object(map) => map.values().any(has_multiline_string),
         Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }
 }

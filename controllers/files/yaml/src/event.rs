@@ -15,7 +15,7 @@ use libyaml_safer::{Encoding, EventData, MappingStyle, Parser, ScalarStyle, Sequ
 pub struct SyntaxError {
     /// The line, counted from 1.
     pub line: u32,
-    /// What is wrong, without any of the text.
+    /// A description that never quotes the input.
     pub problem: String,
 }
 
@@ -63,13 +63,13 @@ pub enum Style {
 }
 
 impl Style {
-    /// Returns whether the text stands in lines of its own below a header.
+    /// Returns whether this is a block scalar style.
     pub fn is_block(self) -> bool {
         matches!(self, Self::Literal | Self::Folded)
     }
 }
 
-/// A source of events. The positions are bytes of the text that the source was made from.
+/// A source of parser events with byte offsets.
 pub(crate) trait Events {
     /// Returns the next event and the bytes it covers.
     fn next(&mut self) -> Result<(Event, Range<usize>), SyntaxError>;
@@ -79,14 +79,13 @@ pub(crate) trait Events {
 pub(crate) struct LibyamlEvents<'a> {
     parser: Parser<Chunks<'a>>,
     text: &'a str,
-    /// How many braces and brackets are open.
-    open: usize,
+    /// The nesting depth of flow collections.
+    flow_depth: usize,
     /// Where the last event ended.
-    reached: usize,
+    last_end: usize,
 }
 
-/// A text handed out piece by piece: the parser decodes all that it is offered at once, at four bytes for each
-/// character.
+/// Feeds the input in chunks, because the parser decodes its whole buffer at four bytes per character.
 struct Chunks<'a>(&'a [u8]);
 
 impl Chunks<'_> {
@@ -114,13 +113,13 @@ impl<'a> LibyamlEvents<'a> {
     pub(crate) fn new(text: &'a str) -> Self {
         let mut parser = Parser::new();
         parser.set_input(Chunks(text.as_bytes()));
-        // Otherwise it takes a first character that begins like a byte order mark for a broken one.
+        // Otherwise a first character that shares its lead byte with the byte order mark is rejected.
         parser.set_encoding(Encoding::Utf8);
         Self {
             parser,
             text,
-            open: 0,
-            reached: 0,
+            flow_depth: 0,
+            last_end: 0,
         }
     }
 
@@ -139,18 +138,18 @@ impl<'a> LibyamlEvents<'a> {
             Ok(Err(error)) => Err(SyntaxError {
                 line: match error.problem_mark() {
                     Some(mark) => u32::try_from(mark.line + 1).unwrap_or(u32::MAX),
-                    // What is no character of YAML is found before there are marks.
+                    // Errors about invalid characters have no position.
                     None => line_of(self.text, self.text.find(is_forbidden).unwrap_or_default()),
                 },
                 problem: error.problem().to_owned(),
             }),
-            Err(_) => Err(self.gave_up()),
+            Err(_) => Err(self.panic_error()),
         }
     }
 
     /// Estimates the position of a parser panic. The known cause is a comma directly after a tag.
-    fn gave_up(&self) -> SyntaxError {
-        let rest = self.text.get(self.reached..).unwrap_or_default();
+    fn panic_error(&self) -> SyntaxError {
+        let rest = self.text.get(self.last_end..).unwrap_or_default();
         let mut ends = rest
             .split_inclusive([',', ' ', '\t', '\n'])
             .scan(0, |end, word| {
@@ -159,28 +158,28 @@ impl<'a> LibyamlEvents<'a> {
             });
         match ends.find(|(_, word)| word.contains('!') && word.ends_with(',')) {
             Some((end, _)) => self.error(
-                self.reached + end,
+                self.last_end + end,
                 "an unquoted value inside braces or brackets begins with '!'",
             ),
-            None => self.error(self.reached, "the YAML parser failed"),
+            None => self.error(self.last_end, "the YAML parser failed"),
         }
     }
 
-    /// Counts braces and brackets; what is inside them is written with them as well.
-    fn count_open(&mut self, event: &EventData) {
+    /// Tracks the nesting depth of flow collections.
+    fn track_flow_depth(&mut self, event: &EventData) {
         let flow = match event {
             EventData::SequenceStart { style, .. } => *style == SequenceStyle::Flow,
             EventData::MappingStart { style, .. } => *style == MappingStyle::Flow,
             EventData::SequenceEnd | EventData::MappingEnd => {
-                self.open = self.open.saturating_sub(1);
+                self.flow_depth = self.flow_depth.saturating_sub(1);
                 false
             }
             _ => false,
         };
-        self.open += usize::from(flow);
+        self.flow_depth += usize::from(flow);
     }
 
-    /// Refuses what the parser takes and Kubernetes does not.
+    /// Rejects syntax that the parser accepts and Kubernetes does not.
     fn check(&self, event: &EventData, range: &Range<usize>) -> Result<(), SyntaxError> {
         match event {
             EventData::DocumentStart {
@@ -199,7 +198,7 @@ impl<'a> LibyamlEvents<'a> {
                 style: ScalarStyle::Plain,
                 value,
                 ..
-            } if self.open > 0 && value.contains('?') => Err(self.error(
+            } if self.flow_depth > 0 && value.contains('?') => Err(self.error(
                 range.start,
                 "an unquoted question mark appears inside braces or brackets",
             )),
@@ -216,8 +215,8 @@ impl Events for LibyamlEvents<'_> {
             let start = offset(event.start_mark.index).min(self.text.len());
             let range = start..offset(event.end_mark.index).min(self.text.len()).max(start);
             self.check(&event.data, &range)?;
-            self.count_open(&event.data);
-            self.reached = range.end;
+            self.track_flow_depth(&event.data);
+            self.last_end = range.end;
             if let Some(event) = convert(event.data) {
                 return Ok((event, range));
             }
@@ -225,7 +224,7 @@ impl Events for LibyamlEvents<'_> {
     }
 }
 
-/// Turns the crate's event into ours; the start of the stream says nothing.
+/// Converts a parser event. Returns `None` for the stream start.
 fn convert(event: EventData) -> Option<Event> {
     Some(match event {
         EventData::StreamStart { .. } => return None,
@@ -263,7 +262,7 @@ fn convert(event: EventData) -> Option<Event> {
     })
 }
 
-/// Counts lines of a text that is gone through once, from front to back.
+/// A forward-only line counter.
 pub(crate) struct Lines<'a> {
     text: &'a str,
     at: usize,
@@ -279,7 +278,7 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// Returns the line of a byte that does not lie before the last one asked for.
+    /// Advances to an offset and returns its line. Offsets must not decrease.
     pub(crate) fn line_of(&mut self, offset: usize) -> u32 {
         let offset = offset.clamp(self.at, self.text.len());
         self.line += line_of(&self.text[self.at..offset], offset - self.at) - 1;
@@ -287,8 +286,8 @@ impl<'a> Lines<'a> {
         self.line
     }
 
-    /// Returns the line of a byte without going there.
-    pub(crate) fn ahead(&self, offset: usize) -> u32 {
+    /// Returns the line of an offset without advancing.
+    pub(crate) fn peek_line(&self, offset: usize) -> u32 {
         let offset = offset.clamp(self.at, self.text.len());
         self.line + line_of(&self.text[self.at..offset], offset - self.at) - 1
     }
@@ -301,7 +300,7 @@ pub(crate) fn line_of(text: &str, offset: usize) -> u32 {
     u32::try_from(breaks + 1).unwrap_or(u32::MAX)
 }
 
-/// Returns whether a character may stand in no text, not even in quotes.
+/// Returns whether YAML forbids a character, even in quotes.
 fn is_forbidden(character: char) -> bool {
     !matches!(character,
         '\t' | '\n' | '\r' | ' '..='~' | '\u{85}' | '\u{a0}'..='\u{d7ff}'

@@ -13,7 +13,7 @@ use super::sequence::common_quote;
 use super::text::{column, line_end, line_start, starts_line};
 use super::tree::{Entry, Kind, Node};
 
-/// Deletes and adds entries of a mapping in braces.
+/// Deletes and adds entries of a flow mapping.
 pub(crate) fn mapping(
     differ: &mut Differ<'_>,
     node: &Node,
@@ -42,7 +42,7 @@ pub(crate) fn mapping(
     edit_list(differ, node, &spans, kept, insertions)
 }
 
-/// Deletes and adds items of a list in brackets.
+/// Deletes and adds items of a flow sequence.
 pub(crate) fn sequence(
     differ: &mut Differ<'_>,
     node: &Node,
@@ -67,12 +67,12 @@ pub(crate) fn sequence(
             }
             Step::Delete(_) => {}
             Step::Insert(j) => {
-                let had = quote.map(|quote| match quote {
+                let previous = quote.map(|quote| match quote {
                     Quote::Single => Style::Single,
                     Quote::Double => Style::Double,
                 });
                 let text = match &wanted[j] {
-                    Value::String(text) => writer.flow_string(text, had, false),
+                    Value::String(text) => writer.flow_string(text, previous, false),
                     other => writer.flow(other, false),
                 };
                 insertions.push((last, text));
@@ -82,15 +82,15 @@ pub(crate) fn sequence(
     edit_list(differ, node, &spans, &kept, insertions)
 }
 
-/// Replaces a value inside braces or brackets, or braces or brackets themselves.
+/// Replaces a flow collection or a value inside one.
 pub(crate) fn replace(
     differ: &mut Differ<'_>,
     node: &Node,
     wanted: &Value,
-    place: NodePosition,
+    position: NodePosition,
 ) -> Result<(), Uneditable> {
     let writer = differ.writer();
-    let had = match &node.kind {
+    let previous = match &node.kind {
         Kind::Scalar { style, .. } if !style.is_block() => Some(*style),
         _ => None,
     };
@@ -99,7 +99,7 @@ pub(crate) fn replace(
         Kind::Scalar { .. } | Kind::Sequence { .. } | Kind::Alias { .. } => false,
     };
     let mut text = match wanted {
-        Value::String(text) => writer.flow_string(text, had, json),
+        Value::String(text) => writer.flow_string(text, previous, json),
         other => notation::follow(node, other).unwrap_or_else(|| writer.flow(other, json)),
     };
     let mut start = node.start;
@@ -110,7 +110,7 @@ pub(crate) fn replace(
         }
     }
     if node.is_missing() && !node.tagged {
-        let at = node.outer_end().max(place.after);
+        let at = node.outer_end().max(position.after);
         differ.splice(at..at, format!(" {text}"));
     } else {
         differ.splice(start..node.end.max(start), text);
@@ -118,8 +118,8 @@ pub(crate) fn replace(
     Ok(())
 }
 
-/// Takes items out of a list between commas and puts new ones behind the item that each names, or first. An item that
-/// has its lines to itself goes and comes with them, and so with the comment at their end.
+/// Deletes and inserts comma-separated items. Each insertion follows the given index, or goes first. An item on its own
+/// lines is deleted with them, including its trailing comment.
 fn edit_list(
     differ: &mut Differ<'_>,
     node: &Node,
@@ -132,35 +132,35 @@ fn edit_list(
     let text = differ.text();
     let tails: Vec<Tail> = spans.iter().map(|span| Tail::of(text, span.end)).collect();
     let ends_with_comma = tails.last().is_some_and(|tail| tail.comma.is_some());
-    let has_lines = |index: usize| {
+    let has_own_lines = |index: usize| {
         let is_closed = tails[index].comma.is_some() || index + 1 == spans.len();
         is_closed && tails[index].ends_line && starts_line(text, spans[index].start)
     };
     for index in (0..last).filter(|index| !kept[*index]) {
-        if has_lines(index) {
+        if has_own_lines(index) {
             differ.delete_lines(spans[index].start, tails[index].end);
         } else {
             differ.splice(spans[index].start..spans[index + 1].start, "");
         }
     }
-    let goes_by_lines = (last + 1..spans.len()).all(has_lines);
-    let mut behind_last = tails[last].comma;
-    if goes_by_lines {
+    let deletes_whole_lines = (last + 1..spans.len()).all(has_own_lines);
+    let mut last_comma = tails[last].comma;
+    if deletes_whole_lines {
         for index in last + 1..spans.len() {
             differ.delete_lines(spans[index].start, tails[index].end);
         }
     } else if let Some(end) = spans.last() {
         differ.splice(spans[last].end..end.end, "");
-        behind_last = None;
+        last_comma = None;
     }
     let separator = separator(differ, node, spans);
-    let mut comes_behind_last = Vec::new();
-    for (behind, item) in insertions {
-        match behind {
-            Some(index) if index == last && goes_by_lines && tails[last].ends_line => {
-                comes_behind_last.push(item);
+    let mut appended = Vec::new();
+    for (after, item) in insertions {
+        match after {
+            Some(index) if index == last && deletes_whole_lines && tails[last].ends_line => {
+                appended.push(item);
             }
-            Some(index) if has_lines(index) && tails[index].comma.is_some() => {
+            Some(index) if has_own_lines(index) && tails[index].comma.is_some() => {
                 let indent = indent(text, spans[index].start);
                 let eol = differ.writer().layout.eol;
                 let at = tails[index].end;
@@ -176,53 +176,53 @@ fn edit_list(
             }
         }
     }
-    if comes_behind_last.is_empty() {
-        if let Some(comma) = behind_last.filter(|_| !ends_with_comma && goes_by_lines)
+    if appended.is_empty() {
+        if let Some(comma) = last_comma.filter(|_| !ends_with_comma && deletes_whole_lines)
             && last + 1 < spans.len()
         {
             differ.splice(comma..comma + 1, "");
         }
         return Ok(());
     }
-    if behind_last.is_none() {
+    if last_comma.is_none() {
         let at = spans[last].end;
         differ.splice(at..at, ",");
     }
     let indent = indent(text, spans[last].start);
     let eol = differ.writer().layout.eol;
     let comma = if ends_with_comma { "," } else { "" };
-    let lines = comes_behind_last.join(&format!(",{eol}{indent}"));
+    let lines = appended.join(&format!(",{eol}{indent}"));
     let at = tails[last].end;
     differ.splice(at..at, format!("{eol}{indent}{lines}{comma}"));
     Ok(())
 }
 
-/// What follows an item up to the end of its line.
+/// The rest of the line after an item.
 struct Tail {
     comma: Option<usize>,
     /// Whether nothing but a comma and a comment follows on the line.
     ends_line: bool,
-    /// Where the line ends, before its break; where nothing else is on it.
+    /// The end of the line, before its line break.
     end: usize,
 }
 
 impl Tail {
     fn of(text: &str, end: usize) -> Self {
         let rest = &text[end..line_end(text, end)];
-        let behind_blanks = rest.trim_start_matches([' ', '\t']);
-        let at = end + rest.len() - behind_blanks.len();
-        let comma = behind_blanks.starts_with(',').then_some(at);
-        let behind = behind_blanks.strip_prefix(',').unwrap_or(behind_blanks);
-        let behind = behind.trim_matches([' ', '\t']);
+        let trimmed = rest.trim_start_matches([' ', '\t']);
+        let at = end + rest.len() - trimmed.len();
+        let comma = trimmed.starts_with(',').then_some(at);
+        let after = trimmed.strip_prefix(',').unwrap_or(trimmed);
+        let after = after.trim_matches([' ', '\t']);
         Self {
             comma,
-            ends_line: behind.is_empty() || behind.starts_with('#'),
+            ends_line: after.is_empty() || after.starts_with('#'),
             end: end + rest.len(),
         }
     }
 }
 
-/// Returns what stands before an item on its line where that is blank, and as many blanks elsewhere.
+/// Returns the indentation that aligns a new line with this offset.
 fn indent(text: &str, at: usize) -> String {
     let before = &text[line_start(text, at)..at];
     if before.chars().all(|c| c == ' ' || c == '\t') {
@@ -232,7 +232,7 @@ fn indent(text: &str, at: usize) -> String {
     }
 }
 
-/// Returns what stands between two items: one per line where they stand so.
+/// Returns the item separator, with a line break if the list has one item per line.
 fn separator(differ: &Differ<'_>, node: &Node, spans: &[Range<usize>]) -> String {
     let text = differ.text();
     let line = |at: usize| line_start(text, at);

@@ -3,10 +3,14 @@
 use super::emit::{PreviousStyle, Rendered};
 use super::quote::is_printable;
 
-/// Writes text in the place of a folded block, whose lines are given with their line breaks. None where the old
-/// or the new text has lines that folding treats in another way.
-pub(crate) fn rewrite(body: &str, text: &str, had: PreviousStyle, eol: &str) -> Option<Rendered> {
-    let column = had.block_column?;
+/// Rewrites a folded block. Returns `None` if the old or new text has lines that do not fold.
+pub(crate) fn rewrite(
+    body: &str,
+    text: &str,
+    previous: PreviousStyle,
+    eol: &str,
+) -> Option<Rendered> {
+    let column = previous.block_column?;
     let old = paragraphs(body, column)?;
     let content = text.trim_end_matches('\n');
     let new: Vec<&str> = content.split('\n').collect();
@@ -21,7 +25,7 @@ pub(crate) fn rewrite(body: &str, text: &str, had: PreviousStyle, eol: &str) -> 
     let mut lines: Vec<&str> = Vec::new();
     let mut counterparts = counterparts(&old, &new).into_iter();
     for (index, paragraph) in new.iter().enumerate() {
-        // Each line break of the text is an empty line between two others.
+        // In a folded block, an empty line encodes a line break.
         if index > 0 {
             lines.push("");
         }
@@ -56,15 +60,14 @@ fn paragraphs(body: &str, column: usize) -> Option<Vec<Vec<&str>>> {
     Some(found)
 }
 
-/// Returns whether a line is one that folding joins with its neighbours and gives back as it is.
+/// Returns whether a line survives folding unchanged.
 fn folds(line: &str) -> bool {
     !line.starts_with([' ', '\t'])
         && !line.ends_with([' ', '\t'])
         && line.chars().all(|c| c == '\t' || is_printable(c))
 }
 
-/// Returns the old paragraph of each new one: by their order from both ends, and in between where none came or
-/// went.
+/// Matches new paragraphs to old ones: by index if their number is equal, else by common prefix and suffix.
 fn counterparts<'a>(old: &'a [Vec<&'a str>], new: &[&str]) -> Vec<Option<&'a [&'a str]>> {
     let new: Vec<&str> = new
         .iter()
@@ -89,7 +92,7 @@ fn counterparts<'a>(old: &'a [Vec<&'a str>], new: &[&str]) -> Vec<Option<&'a [&'
         .collect()
 }
 
-/// Breaks a paragraph where the old one had its breaks, as far as the lines before and behind are the same.
+/// Wraps a paragraph, keeping the breaks of unchanged leading and trailing lines.
 fn wrapped<'a>(old: &[&'a str], new: &'a str) -> Vec<&'a str> {
     let mut rest = new;
     let mut head = Vec::new();
@@ -128,11 +131,11 @@ mod tests {
     use super::*;
 
     fn rewritten(body: &str, text: &str) -> Option<String> {
-        let had = PreviousStyle {
+        let previous = PreviousStyle {
             block_column: Some(2),
             ..PreviousStyle::default()
         };
-        let Rendered { head, body } = rewrite(body, text, had, "\n")?;
+        let Rendered { head, body } = rewrite(body, text, previous, "\n")?;
         Some(format!("{head}\n{body}"))
     }
 

@@ -32,7 +32,7 @@ pub fn append(text: &str, document: &str) -> Result<String, EditError> {
     let padding = if prepared.padded { prepared.eol } else { "" };
     let after = format!("{text}{padding}{separator}{lines}");
     let expected: Vec<usize> = (0..kept).collect();
-    if keeps(&prepared.body, &before, &after, &expected, 1) {
+    if preserves_documents(&prepared.body, &before, &after, &expected, 1) {
         Ok(after)
     } else {
         Err(EditError::NotExpressible)
@@ -54,16 +54,16 @@ pub fn remove(text: &str, indexes: &[usize]) -> Result<String, EditError> {
         .filter(|index| !indexes.contains(index))
         .collect();
     let mut after = String::with_capacity(body.len());
-    after.push_str(&body[..begin(body, &before, 0)]);
+    after.push_str(&body[..document_start(body, &before, 0)]);
     for (position, index) in kept.iter().enumerate() {
-        let mut start = begin(body, &before, *index);
+        let mut start = document_start(body, &before, *index);
         let leads = position == 0 && *index > 0 && before[0].marker.is_none();
         if leads {
             after.push_str(header(body));
-            start = behind_separator(body, &before[*index]).unwrap_or(start);
+            start = after_separator(body, &before[*index]).unwrap_or(start);
         }
         let end = if index + 1 < before.len() {
-            begin(body, &before, index + 1)
+            document_start(body, &before, index + 1)
         } else {
             body.len()
         };
@@ -75,14 +75,14 @@ pub fn remove(text: &str, indexes: &[usize]) -> Result<String, EditError> {
     } else {
         prepared.mark(after)
     };
-    if keeps(body, &before, &after, &kept, 0) {
+    if preserves_documents(body, &before, &after, &kept, 0) {
         Ok(after)
     } else {
         Err(EditError::NotExpressible)
     }
 }
 
-/// Returns the header of a text with a blank line, so that it is not taken for a comment of a document that comes.
+/// Returns the file header, followed by a blank line that separates it from the next document.
 pub fn only_header(text: &str) -> String {
     let prepared = Prepared::new(text);
     match header(&prepared.body).trim_end() {
@@ -91,7 +91,7 @@ pub fn only_header(text: &str) -> String {
     }
 }
 
-/// Returns the comments at the top of a text that a blank line or a separator sets apart: they are about the file.
+/// Returns the file header: leading comments that end in a blank line or a separator.
 fn header(body: &str) -> &str {
     let (mut at, mut end, mut has_comment) = (0, 0, false);
     for line in body.split_inclusive('\n') {
@@ -108,23 +108,29 @@ fn header(body: &str) -> &str {
 }
 
 /// Returns where a document begins: at its separator, or at the start of the text.
-fn begin(body: &str, documents: &[Document], index: usize) -> usize {
+fn document_start(body: &str, documents: &[Document], index: usize) -> usize {
     match &documents[index].marker {
         Some(marker) => line_start(body, marker.start),
         None => 0,
     }
 }
 
-/// Returns the first line of a document behind a separator that holds nothing else.
-fn behind_separator(body: &str, document: &Document) -> Option<usize> {
+/// Returns the offset of the line after a document's separator, if that is a bare `---`.
+fn after_separator(body: &str, document: &Document) -> Option<usize> {
     let Range { start, end } = document.marker.clone()?;
     let next = next_line(body, end);
     let bare = body[start..next].trim_end() == "---";
     bare.then_some(next)
 }
 
-/// Returns whether the text holds exactly the old documents named, and then so many new ones.
-fn keeps(body: &str, before: &[Document], after: &str, kept: &[usize], added: usize) -> bool {
+/// Returns whether `after` consists of the `kept` documents followed by `added` new ones.
+fn preserves_documents(
+    body: &str,
+    before: &[Document],
+    after: &str,
+    kept: &[usize],
+    added: usize,
+) -> bool {
     let prepared = Prepared::new(after);
     let Ok(documents) = compose::parse(&prepared.body, prepared.padded) else {
         return false;
@@ -136,7 +142,7 @@ fn keeps(body: &str, before: &[Document], after: &str, kept: &[usize], added: us
             .all(|(index, document)| same_document(body, &before[*index], &prepared.body, document))
 }
 
-/// Compares two documents by their bytes, and by their meaning, which the text behind them may change.
+/// Compares two documents by bytes and by value, which the following text can change.
 fn same_document(body: &str, old: &Document, after: &str, new: &Document) -> bool {
     new.bytes(after) == old.bytes(body) && new.root.to_value() == old.root.to_value()
 }

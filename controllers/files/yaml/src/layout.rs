@@ -4,7 +4,7 @@ use super::event::Style;
 use super::text::column;
 use super::tree::{Entry, Kind, Node};
 
-/// How a document is written.
+/// The formatting style of a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Layout {
     /// The line break.
@@ -15,7 +15,7 @@ pub(crate) struct Layout {
     pub(crate) list_offset: usize,
     /// The quotes that the document prefers, where it uses any.
     pub(crate) quote: Option<Quote>,
-    /// Whether text of several lines may be written as a block.
+    /// Whether multi-line strings may use block scalars.
     pub(crate) blocks: bool,
     /// Whether the document is JSON, which every edit must keep valid.
     pub(crate) json: bool,
@@ -28,14 +28,14 @@ pub(crate) enum Quote {
     Double,
 }
 
-/// What all the items of a list have in common, so that a new one has it too.
+/// The style shared by all items of a list, which new items follow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ItemStyle {
-    /// Nothing: each is written in its own way.
-    Own,
-    /// The quotes around each.
+    /// No common style.
+    Mixed,
+    /// Quoted scalars.
     Quoted(Quote),
-    /// Braces or brackets on one line each.
+    /// Single-line flow collections.
     Flow {
         /// Whether the keys are in double quotes.
         json: bool,
@@ -57,19 +57,19 @@ impl Layout {
 
     /// Detects a document's style, falling back to the canonical one.
     pub(crate) fn of(text: &str, eol: &'static str, root: &Node) -> Self {
-        let mut habits = StyleCounts::default();
-        habits.survey(text, root, 0);
+        let mut counts = StyleCounts::default();
+        counts.count_styles(text, root, 0);
         let canonical = Self::canonical();
-        let further = majority(&habits.list_offsets);
-        let step = majority(&habits.steps)
-            .or(further)
+        let usual_offset = majority(&counts.list_offsets);
+        let step = majority(&counts.steps)
+            .or(usual_offset)
             .unwrap_or(canonical.step);
-        let list_offset = if habits.indentless > habits.list_offsets.len() {
+        let list_offset = if counts.indentless > counts.list_offsets.len() {
             0
         } else {
-            further.unwrap_or(step)
+            usual_offset.unwrap_or(step)
         };
-        let quote = match (habits.single, habits.double) {
+        let quote = match (counts.single, counts.double) {
             (0, 0) => None,
             (single, double) if single > double => Some(Quote::Single),
             _ => Some(Quote::Double),
@@ -104,7 +104,7 @@ struct StyleCounts {
 }
 
 impl StyleCounts {
-    fn survey(&mut self, text: &str, node: &Node, parent: usize) {
+    fn count_styles(&mut self, text: &str, node: &Node, parent: usize) {
         match &node.kind {
             Kind::Scalar { style, .. } => match style {
                 Style::Single => self.single += 1,
@@ -113,51 +113,51 @@ impl StyleCounts {
             },
             Kind::Alias { .. } => {}
             Kind::Sequence { items, flow } => {
-                let own = if *flow {
+                let indent = if *flow {
                     parent
                 } else {
                     column(text, node.start)
                 };
                 for item in items {
-                    self.survey(text, item, own);
+                    self.count_styles(text, item, indent);
                 }
             }
             Kind::Mapping { entries, flow } => {
-                let own = if *flow {
+                let indent = if *flow {
                     parent
                 } else {
                     column(text, node.start)
                 };
                 for entry in entries {
                     if !flow {
-                        self.survey_below(text, entry, own);
+                        self.count_indentation(text, entry, indent);
                     }
-                    self.survey(text, &entry.key, own);
-                    self.survey(text, &entry.value, own);
+                    self.count_styles(text, &entry.key, indent);
+                    self.count_styles(text, &entry.value, indent);
                 }
             }
         }
     }
 
-    /// Notes how far the value of a key is indented below it.
-    fn survey_below(&mut self, text: &str, entry: &Entry, own: usize) {
+    /// Records the indentation of a value relative to its key.
+    fn count_indentation(&mut self, text: &str, entry: &Entry, indent: usize) {
         if !entry.value.is_block_collection() {
             return;
         }
         let below = column(text, entry.value.start);
         if matches!(entry.value.kind, Kind::Mapping { .. }) {
-            if below > own {
-                self.steps.push(below - own);
+            if below > indent {
+                self.steps.push(below - indent);
             }
-        } else if below > own {
-            self.list_offsets.push(below - own);
+        } else if below > indent {
+            self.list_offsets.push(below - indent);
         } else {
             self.indentless += 1;
         }
     }
 }
 
-/// Returns the most frequent number, the smallest of several.
+/// Returns the most frequent number; the smallest wins a tie.
 fn majority(numbers: &[usize]) -> Option<usize> {
     let count = |number: usize| numbers.iter().filter(|other| **other == number).count();
     let mut distinct: Vec<usize> = numbers.to_vec();

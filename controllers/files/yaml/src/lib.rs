@@ -4,12 +4,13 @@
 //! refused. New text uses one canonical style.
 //!
 //! - Files: [`encoding`] (UTF-16, invalid UTF-8, JSON) and [`position`] (documents and the items of a `List`).
-//! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tree`, `extent`, `compose`, `place`.
+//! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tree`, `extent`, `compose`, `field_path`.
 //! - Editing: `diff` with `sequence`, `replace`, `align` and `flow` computes replacements; `splice` applies them;
-//!   [`mod@edit`] verifies them. `framing`, `settle` and `repair` handle whole documents.
+//!   [`mod@edit`] verifies them. `framing`, `chomping` and `repair` handle whole documents.
 //! - Formatting: `layout`, `quote`, `notation`, `order`, `folded`, `emit`.
 
 mod align;
+mod chomping;
 mod compose;
 mod diff;
 mod edit;
@@ -17,20 +18,19 @@ mod emit;
 pub mod encoding;
 mod event;
 mod extent;
+mod field_path;
 mod flow;
 mod folded;
 mod framing;
 mod layout;
 mod notation;
 mod order;
-mod place;
 pub mod position;
 mod quote;
 mod repair;
 mod replace;
 mod scalar;
 mod sequence;
-mod settle;
 mod simple;
 mod splice;
 mod text;
@@ -41,10 +41,9 @@ pub use edit::{EditError, edit};
 pub use emit::canonical;
 pub use event::Style;
 pub use event::SyntaxError;
+pub use field_path::{BorrowedStep, FieldLines, FieldPath, Step, Way};
 pub use framing::only_header;
 pub use framing::{append, remove};
-pub use place::Way;
-pub use place::{BorrowedStep, FieldLines, FieldPath, Step};
 pub use repair::{RepairKind, repairs};
 pub use scalar::{Meaning, leading_dot, number};
 pub use tree::{Document, Entry, Kind, Node};
@@ -58,9 +57,9 @@ pub struct Reading {
     pub line: u32,
     /// Its value.
     pub value: Value,
-    /// Whether it holds nothing, or comments only.
+    /// Whether it is empty or has only comments.
     pub is_empty: bool,
-    /// What makes it unsafe to edit, with its line.
+    /// The line and description of a construct that is unsafe to edit.
     pub problem: Option<(u32, String)>,
     /// The lines of the fields that were asked for, in that order.
     pub lines: Vec<u32>,
@@ -121,7 +120,7 @@ fn parse_as<T>(
             line: lines.line_of(document.first_byte()),
             lines: fields
                 .iter()
-                .map(|keys| lines.ahead(offset_of(&document, keys)))
+                .map(|keys| lines.peek_line(offset_of(&document, keys)))
                 .collect(),
             is_empty: document.is_empty(),
             problem: document
@@ -134,17 +133,17 @@ fn parse_as<T>(
 }
 
 fn offset_of(document: &tree::Document, keys: &[&str]) -> usize {
-    let steps = keys.iter().copied().map(place::BorrowedStep::Key);
-    place::offset_of(&document.root, steps).unwrap_or_else(|| document.first_byte())
+    let steps = keys.iter().copied().map(field_path::BorrowedStep::Key);
+    field_path::offset_of(&document.root, steps).unwrap_or_else(|| document.first_byte())
 }
 
-/// The documents of a text with the positions of everything in them.
+/// Parsed documents with byte positions.
 pub struct Composed<'a> {
     /// The documents.
     pub documents: Vec<Document>,
-    /// The text that positions count in.
+    /// The text that the positions refer to.
     pub body: std::borrow::Cow<'a, str>,
-    /// How many bytes stand before it: those of a byte order mark.
+    /// The length of the byte order marks that precede `body`.
     pub before: usize,
 }
 

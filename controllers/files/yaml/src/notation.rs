@@ -16,7 +16,7 @@ pub(crate) fn follow(node: &Node, wanted: &Value) -> Option<String> {
     else {
         return None;
     };
-    let written = like(text, wanted.as_u64()?)?;
+    let written = format_like(text, wanted.as_u64()?)?;
     // The same parsing rule must give the new number.
     match resolve(&written) {
         Meaning::Value(read) if same(&read, wanted) && !node.tagged => Some(written),
@@ -24,7 +24,7 @@ pub(crate) fn follow(node: &Node, wanted: &Value) -> Option<String> {
     }
 }
 
-fn like(before: &str, number: u64) -> Option<String> {
+fn format_like(before: &str, number: u64) -> Option<String> {
     let (prefix, digits) = match before.as_bytes() {
         [b'0', b'x' | b'X' | b'o' | b'O', ..] => before.split_at(2),
         [b'0', _, ..] => before.split_at(1),
@@ -60,10 +60,10 @@ mod tests {
             ("0x1f", 0xab, "0xab"),
             ("0X1F", 0xab, "0XAB"),
         ] {
-            assert_eq!(like(before, number).unwrap(), expected);
+            assert_eq!(format_like(before, number).unwrap(), expected);
         }
         for before in ["0", "420", "0b11", "08", "0_7", "-0644", "0.5", "1e3"] {
-            assert_eq!(like(before, 1), None, "{before}");
+            assert_eq!(format_like(before, 1), None, "{before}");
         }
     }
 }

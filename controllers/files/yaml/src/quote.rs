@@ -4,22 +4,21 @@ use super::event::Style;
 use super::layout::Quote;
 use super::scalar::is_ambiguous;
 
-/// Where a scalar stands.
+/// The syntactic context of a scalar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Context {
     Block,
     Flow,
 }
 
-/// Writes a string on one line: in the quotes it had, else plain if every reader takes it for the same string,
-/// else in the quotes that the document prefers.
+/// Writes a string on one line: in its previous quotes, else plain if unambiguous, else in the preferred quotes.
 pub(crate) fn write(
     text: &str,
-    had: Option<Style>,
-    favourite: Option<Quote>,
+    previous: Option<Style>,
+    preferred: Option<Quote>,
     context: Context,
 ) -> String {
-    match had {
+    match previous {
         Some(Style::Double) => return double(text),
         Some(Style::Single) if fits_single(text) => return single(text),
         _ => {}
@@ -33,10 +32,10 @@ pub(crate) fn write(
     } else {
         Quote::Single
     };
-    quoted(text, favourite.unwrap_or(fallback))
+    quoted(text, preferred.unwrap_or(fallback))
 }
 
-/// Writes a string in quotes, in double ones where single ones cannot hold it.
+/// Quotes a string, falling back to double quotes if it needs escapes.
 pub(crate) fn quoted(text: &str, quote: Quote) -> String {
     match quote {
         Quote::Single if fits_single(text) => single(text),
@@ -44,7 +43,7 @@ pub(crate) fn quoted(text: &str, quote: Quote) -> String {
     }
 }
 
-/// Returns whether a literal block can hold the string and give it back unchanged.
+/// Returns whether the string round-trips through a literal block.
 pub(crate) fn fits_block(text: &str) -> bool {
     let readable = |c: char| c == '\n' || c == '\t' || is_printable(c);
     text.contains('\n')
@@ -101,8 +100,7 @@ fn escape(c: char) -> String {
     }
 }
 
-/// Returns whether a character may stand in a text as it is, on a line of its own kind. The line breaks that only
-/// some readers know, and the byte order mark, may not.
+/// Returns whether a character needs no escape. Unicode line separators and the byte order mark need one.
 pub(crate) fn is_printable(c: char) -> bool {
     !c.is_control()
         && !matches!(
@@ -111,7 +109,7 @@ pub(crate) fn is_printable(c: char) -> bool {
         )
 }
 
-/// Returns whether the syntax allows the string without quotes. What type it would have is not looked at.
+/// Returns whether the string is a valid plain scalar, regardless of the type it resolves to.
 fn is_plain(text: &str, context: Context) -> bool {
     let Some(first) = text.chars().next() else {
         return false;

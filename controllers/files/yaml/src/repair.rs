@@ -8,21 +8,21 @@ use super::splice::{self, Splice};
 use super::text::{Prepared, line_start, next_line, starts_line};
 use super::tree::{Document, Entry, Kind, Node, ProblemKind};
 
-/// A document written in another way.
+/// An equivalent rewrite of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Repair {
     /// The whole text.
     pub text: String,
-    /// What was done to the document.
+    /// The kind of rewrite.
     pub how: RepairKind,
 }
 
-/// A way to write a document differently.
+/// A kind of rewrite.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RepairKind {
-    /// The keys in these lines, which a later one overrides, are gone.
+    /// The overridden duplicate keys on these lines are removed.
     WithoutOverridden { lines: Vec<u32> },
-    /// The document has the layout of one that is written new; its comments are gone.
+    /// The document is rewritten in the canonical layout, without its comments.
     WrittenAnew,
 }
 
@@ -35,23 +35,26 @@ pub fn repairs(text: &str, index: usize) -> Vec<Repair> {
     let Some(document) = documents.get(index) else {
         return Vec::new();
     };
-    let is_certain = document.problem.as_ref().is_none_or(|problem| {
+    let is_unambiguous = document.problem.as_ref().is_none_or(|problem| {
         matches!(
             problem.kind,
             ProblemKind::DuplicateKey { .. } | ProblemKind::ExplicitKey
         )
     });
-    if !is_certain {
+    if !is_unambiguous {
         return Vec::new();
     }
     let body: &str = &prepared.body;
-    let candidates = [without_overridden(body, document), anew(body, document)];
-    let right = |text: &String| means_the_same(text, &documents, index);
+    let candidates = [
+        without_overridden(body, document),
+        canonical_rewrite(body, document),
+    ];
+    let is_equivalent = |text: &String| has_same_values(text, &documents, index);
     candidates
         .into_iter()
         .flatten()
         .map(|(text, how)| (prepared.restore(text), how))
-        .filter(|(text, _)| right(text))
+        .filter(|(text, _)| is_equivalent(text))
         .map(|(text, how)| Repair { text, how })
         .collect()
 }
@@ -80,7 +83,7 @@ fn without_overridden(body: &str, document: &Document) -> Option<(String, Repair
     Some((text, RepairKind::WithoutOverridden { lines }))
 }
 
-/// Collects the entries whose key stands once more behind them.
+/// Collects the entries that a later duplicate key overrides.
 fn collect_overridden<'a>(node: &'a Node, found: &mut Vec<&'a Entry>) {
     match &node.kind {
         Kind::Mapping { entries, .. } => {
@@ -103,7 +106,7 @@ fn collect_overridden<'a>(node: &'a Node, found: &mut Vec<&'a Entry>) {
     }
 }
 
-fn anew(body: &str, document: &Document) -> Option<(String, RepairKind)> {
+fn canonical_rewrite(body: &str, document: &Document) -> Option<(String, RepairKind)> {
     let Value::Object(value) = document.root.to_value() else {
         return None;
     };
@@ -115,7 +118,7 @@ fn anew(body: &str, document: &Document) -> Option<(String, RepairKind)> {
     Some((text, RepairKind::WrittenAnew))
 }
 
-fn means_the_same(text: &str, before: &[Document], index: usize) -> bool {
+fn has_same_values(text: &str, before: &[Document], index: usize) -> bool {
     let prepared = Prepared::new(text);
     let Ok(after) = compose::parse(&prepared.body, prepared.padded) else {
         return false;

@@ -21,11 +21,11 @@ impl Differ<'_> {
         &mut self,
         node: &Node,
         wanted: &Value,
-        place: NodePosition,
+        position: NodePosition,
     ) -> Result<(), Uneditable> {
-        self.each_child(node, Self::forget);
-        if place.flow {
-            return flow::replace(self, node, wanted, place);
+        self.each_child(node, Self::drop_anchors);
+        if position.flow {
+            return flow::replace(self, node, wanted, position);
         }
         let flow_stays = match (&node.kind, wanted) {
             (
@@ -39,39 +39,41 @@ impl Differ<'_> {
             _ => false,
         };
         if flow_stays {
-            return flow::replace(self, node, wanted, place);
+            return flow::replace(self, node, wanted, position);
         }
         if node.is_block_collection() {
-            return self.replace_collection(node, wanted, place);
+            return self.replace_collection(node, wanted, position);
         }
-        let had = self.had(node);
+        let previous = self.previous_style(node);
         let rendered = match (
             notation::follow(node, wanted),
-            self.folded(node, wanted, had),
+            self.folded(node, wanted, previous),
         ) {
             (Some(number), _) => Rendered::inline(number),
             (None, Some(folded)) => folded,
-            (None, None) => self.writer().value(wanted, place.under, had, place.order),
+            (None, None) => self
+                .writer()
+                .value(wanted, position.parent, previous, position.order),
         };
         match &node.kind {
             Kind::Scalar { style, .. } if style.is_block() => self.replace_block(node, rendered),
-            _ => self.replace_inline(node, rendered, place),
+            _ => self.replace_inline(node, rendered, position),
         }
         Ok(())
     }
 
     /// Reads the style that a scalar's replacement keeps.
-    fn had(&self, node: &Node) -> PreviousStyle {
+    fn previous_style(&self, node: &Node) -> PreviousStyle {
         match &node.kind {
             Kind::Scalar { style, text, .. } if style.is_block() => PreviousStyle {
                 style: None,
                 block_column: self.block_column(node, text),
-                quoted_lines: false,
+                quoted_multiline: false,
             },
             Kind::Scalar { style, text, .. } => PreviousStyle {
                 style: Some(*style),
                 block_column: None,
-                quoted_lines: *style == Style::Double && text.contains('\n'),
+                quoted_multiline: *style == Style::Double && text.contains('\n'),
             },
             Kind::Mapping { .. } | Kind::Sequence { .. } | Kind::Alias { .. } => {
                 PreviousStyle::default()
@@ -79,8 +81,8 @@ impl Differ<'_> {
         }
     }
 
-    /// Writes new text in the place of folded text.
-    fn folded(&self, node: &Node, wanted: &Value, had: PreviousStyle) -> Option<Rendered> {
+    /// Renders the replacement of a folded block.
+    fn folded(&self, node: &Node, wanted: &Value, previous: PreviousStyle) -> Option<Rendered> {
         let is_folded = matches!(
             node.kind,
             Kind::Scalar {
@@ -95,7 +97,7 @@ impl Differ<'_> {
         let body = self
             .text()
             .get(next_line(self.text(), node.start)..node.end)?;
-        folded::rewrite(body, wanted.as_str()?, had, layout.eol)
+        folded::rewrite(body, wanted.as_str()?, previous, layout.eol)
     }
 
     /// Returns the column where the lines of a block scalar start.
@@ -109,13 +111,12 @@ impl Differ<'_> {
         spaces(line).checked_sub(spaces(content))
     }
 
-    /// Replaces a value that stands on the line of its key or dash, or is missing there. A comment behind it
-    /// stays on that line, also when the new value goes on below.
-    fn replace_inline(&mut self, node: &Node, rendered: Rendered, place: NodePosition) {
+    /// Replaces an inline or missing value. A trailing comment stays on its line.
+    fn replace_inline(&mut self, node: &Node, rendered: Rendered, position: NodePosition) {
         let Rendered { mut head, body } = rendered;
         let mut start = node.start;
         if node.tagged {
-            // A tag speaks of the old value. The anchor is still pointed at.
+            // The tag describes the old value and is dropped. Aliases still need the anchor.
             start = node.outer_start();
             if let Some(anchor) = &node.anchor {
                 head = if head.is_empty() {
@@ -135,7 +136,7 @@ impl Differ<'_> {
             self.splice(start..start, head);
         } else if head.is_empty() {
             self.splice(
-                trim_blanks_before(self.text(), start).max(place.after)..node.end,
+                trim_blanks_before(self.text(), start).max(position.after)..node.end,
                 "",
             );
         } else {
@@ -144,7 +145,7 @@ impl Differ<'_> {
         self.splice(below..below, body);
     }
 
-    /// Replaces a block scalar; a comment behind its header stays.
+    /// Replaces a block scalar; a comment after its header stays.
     fn replace_block(&mut self, node: &Node, rendered: Rendered) {
         let Rendered { head, body } = rendered;
         let token = self.text()[node.start..]
@@ -170,15 +171,20 @@ impl Differ<'_> {
         &mut self,
         node: &Node,
         wanted: &Value,
-        place: NodePosition,
+        position: NodePosition,
     ) -> Result<(), Uneditable> {
         if node.tagged {
             return Err(Uneditable);
         }
         let text = self.text();
-        let is_root = place.depth == 0;
+        let is_root = position.depth == 0;
         let render = |writer: Writer| {
-            writer.value(wanted, place.under, PreviousStyle::default(), place.order)
+            writer.value(
+                wanted,
+                position.parent,
+                PreviousStyle::default(),
+                position.order,
+            )
         };
         if is_root {
             return self.replace_root(node, wanted);
@@ -193,7 +199,7 @@ impl Differ<'_> {
         let after = node
             .properties
             .as_ref()
-            .map_or(place.after, |range| range.end);
+            .map_or(position.after, |range| range.end);
         let first = line_start(text, node.start);
         let between = text.get(next_line(text, after)..first).unwrap_or_default();
         if !between.contains('#') {
@@ -207,18 +213,22 @@ impl Differ<'_> {
             self.splice(first..next_line(text, node.end), body);
             return Ok(());
         }
-        self.replace_below_comments(node, wanted, place);
+        self.replace_below_comments(node, wanted, position);
         Ok(())
     }
 
-    /// Replaces a block mapping or list that comments part from its key or dash: the new value goes below them.
-    fn replace_below_comments(&mut self, node: &Node, wanted: &Value, place: NodePosition) {
+    /// Replaces a block collection, keeping the comments between it and its key or dash.
+    fn replace_below_comments(&mut self, node: &Node, wanted: &Value, position: NodePosition) {
         let mut inline = self.writer();
         inline.layout.blocks = false;
-        let Rendered { head, body } =
-            inline.value(wanted, place.under, PreviousStyle::default(), place.order);
+        let Rendered { head, body } = inline.value(
+            wanted,
+            position.parent,
+            PreviousStyle::default(),
+            position.order,
+        );
         let Layout { eol, step, .. } = inline.layout;
-        let column = match place.under {
+        let column = match position.parent {
             ParentKind::Key(column) => column + step,
             ParentKind::Dash(_, content) => content,
         };

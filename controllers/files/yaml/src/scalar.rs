@@ -5,12 +5,12 @@
 
 use serde_json::{Number, Value};
 
-/// The meaning of a plain scalar.
+/// The resolved type of a plain scalar.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Meaning {
-    /// The text itself.
+    /// A string.
     Text,
-    /// A value of another kind.
+    /// A null, boolean or number.
     Value(Value),
     /// Infinity or not-a-number, which JSON cannot hold.
     NotJson,
@@ -21,7 +21,7 @@ pub(crate) fn resolve(text: &str) -> Meaning {
     let Some(first) = text.bytes().next() else {
         return Meaning::Value(Value::Null);
     };
-    // Most text starts with a byte that no other meaning starts with.
+    // Fast path: the first byte identifies most strings.
     if !matches!(
         first,
         b'y' | b'Y'
@@ -64,8 +64,7 @@ pub(crate) fn resolve(text: &str) -> Meaning {
     })
 }
 
-/// Returns whether a reader might take the plain text for something else than a string: Kubernetes itself, or a
-/// reader of YAML 1.2 or of sexagesimal numbers and dates.
+/// Returns whether Kubernetes or another YAML 1.1 or 1.2 parser might resolve the plain scalar to a non-string.
 pub(crate) fn is_ambiguous(text: &str) -> bool {
     text == "<<"
         || text == "="
@@ -80,10 +79,10 @@ pub(crate) fn format_float(float: f64) -> String {
     shortest(format!("{float}"), format!("{float:e}"))
 }
 
-/// Writes a float as Kubernetes writes one that is a key: with no more digits than half the precision has.
+/// Formats a float key as Kubernetes does, with `f32` precision.
 #[allow(
     clippy::cast_possible_truncation,
-    reason = "the precision that a key loses is lost on purpose"
+    reason = "Kubernetes rounds float keys to f32"
 )]
 pub(crate) fn format_float_key(float: f64) -> String {
     let float = float as f32;
@@ -94,7 +93,7 @@ pub(crate) fn format_float_key(float: f64) -> String {
     shortest(format!("{float}"), format!("{float:e}"))
 }
 
-/// Chooses between the two ways to write a float that have the fewest digits.
+/// Chooses decimal or scientific notation by the exponent.
 fn shortest(decimal: String, scientific: String) -> String {
     let Some((mantissa, exponent)) = scientific.split_once('e') else {
         return decimal;
@@ -139,7 +138,7 @@ fn is_not_a_number(text: &str) -> bool {
     matches!(unsigned, ".inf" | ".Inf" | ".INF") || matches!(text, ".nan" | ".NaN" | ".NAN")
 }
 
-/// A float that starts with a dot, where an underscore must stand between two digits.
+/// Parses a float that starts with a dot. Underscores are allowed only between digits.
 pub fn leading_dot(text: &str) -> Option<Number> {
     let bytes = text.as_bytes();
     let digit = |index: usize| bytes.get(index).is_some_and(u8::is_ascii_digit);
@@ -180,7 +179,7 @@ fn integer(plain: &str) -> Option<Number> {
     }
     let magnitude = u64::from_str_radix(digits, radix).ok()?;
     if !negative {
-        // A sign rules the upper half of the unsigned range out.
+        // A number with an explicit sign must fit `i64`.
         let signed = plain.starts_with('+');
         return (!signed || i64::try_from(magnitude).is_ok()).then(|| Number::from(magnitude));
     }

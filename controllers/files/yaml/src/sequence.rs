@@ -22,12 +22,12 @@ impl Differ<'_> {
         items: &[Node],
         flow: bool,
         wanted: &[Value],
-        place: NodePosition,
+        position: NodePosition,
     ) -> Result<(), Uneditable> {
         let old: Vec<Value> = items.iter().map(Node::to_value).collect();
         let steps = align(&old, wanted);
         if !steps.iter().any(|step| matches!(step, Step::Keep(..))) {
-            return self.replace(node, &Value::Array(wanted.to_vec()), place);
+            return self.replace(node, &Value::Array(wanted.to_vec()), position);
         }
         let dashes = if flow {
             Vec::new()
@@ -38,24 +38,24 @@ impl Differ<'_> {
         if !flow && starts_line(self.text(), dashes[0]) {
             let sources = pairs(&old, wanted, &|i, j| is_similar(&old[i], &wanted[j]));
             if is_reordered(&sources) {
-                return self.reorder(items, &dashes, &sources, wanted, place);
+                return self.reorder(items, &dashes, &sources, wanted, position);
             }
         }
         for step in &steps {
             match *step {
                 Step::Keep(i, j) => {
                     let dash = dashes.get(i).copied();
-                    let place = self.item_place(&items[i], dash, dash_column, place);
+                    let position = self.item_position(&items[i], dash, dash_column, position);
                     self.node(
                         &items[i],
                         &wanted[j],
                         NodePosition {
-                            flow: flow || place.flow,
-                            ..place
+                            flow: flow || position.flow,
+                            ..position
                         },
                     )?;
                 }
-                Step::Delete(i) => self.forget(&items[i]),
+                Step::Delete(i) => self.drop_anchors(&items[i]),
                 Step::Insert(_) => {}
             }
         }
@@ -63,11 +63,11 @@ impl Differ<'_> {
             return flow::sequence(self, node, items, &steps, wanted);
         }
         self.delete_items(items, &dashes, &steps);
-        self.insert_items(items, &dashes, &steps, wanted, place);
+        self.insert_items(items, &dashes, &steps, wanted, position);
         Ok(())
     }
 
-    fn item_place(
+    fn item_position(
         &self,
         item: &Node,
         dash: Option<usize>,
@@ -76,7 +76,7 @@ impl Differ<'_> {
     ) -> NodePosition {
         let content = column(self.text(), item.outer_start());
         NodePosition {
-            under: ParentKind::Dash(dash_column, content.max(dash_column + 2)),
+            parent: ParentKind::Dash(dash_column, content.max(dash_column + 2)),
             after: dash.map_or(item.start, |dash| dash + 1),
             order: KeyOrder::Sorted,
             depth: list.depth + 1,
@@ -104,18 +104,21 @@ impl Differ<'_> {
             .collect();
         let first = self.block_start(list.after, dashes[0]);
         let start_of = |index: usize| if index == 0 { first } else { ends[index - 1] };
-        let mut left_behind: BTreeMap<Option<usize>, String> = BTreeMap::new();
+        let mut orphaned_comments: BTreeMap<Option<usize>, String> = BTreeMap::new();
         let mut before = None;
         for (index, item) in items.iter().enumerate() {
             if sources.contains(&Some(index)) {
                 before = Some(index);
             } else {
-                self.forget(item);
+                self.drop_anchors(item);
                 let comments = comments_above(self.text(), start_of(index), dashes[index]);
-                left_behind.entry(before).or_default().push_str(&comments);
+                orphaned_comments
+                    .entry(before)
+                    .or_default()
+                    .push_str(&comments);
             }
         }
-        let mut text = left_behind.remove(&None).unwrap_or_default();
+        let mut text = orphaned_comments.remove(&None).unwrap_or_default();
         for (value, source) in wanted.iter().zip(sources) {
             let Some(index) = *source else {
                 text.push_str(&self.writer().item(value, dash_column, spacing, style));
@@ -123,12 +126,13 @@ impl Differ<'_> {
             };
             let start = start_of(index);
             let known = self.splices.len();
-            let place = self.item_place(&items[index], Some(dashes[index]), dash_column, list);
-            self.node(&items[index], value, place)?;
+            let position =
+                self.item_position(&items[index], Some(dashes[index]), dash_column, list);
+            self.node(&items[index], value, position)?;
             let own = self.splices.split_off(known);
             text.push_str(&move_block(self.text(), start, ends[index], own).ok_or(Uneditable)?);
             text.push_str(
-                left_behind
+                orphaned_comments
                     .remove(&Some(index))
                     .as_deref()
                     .unwrap_or_default(),
@@ -138,8 +142,7 @@ impl Differ<'_> {
         Ok(())
     }
 
-    /// Returns where the lines of the first item start: at the comments right above it, but not above a blank
-    /// line, behind which a comment speaks of the whole list.
+    /// Returns the start of the first item and its comments. A comment above a blank line belongs to the list.
     fn block_start(&self, after: usize, dash: usize) -> usize {
         let top = next_line(self.text(), after).min(line_start(self.text(), dash));
         let mut start = line_start(self.text(), dash);
@@ -153,7 +156,7 @@ impl Differ<'_> {
         start
     }
 
-    /// Returns where the dash of each item stands: it is the first byte after the item before.
+    /// Returns the offset of each item's dash.
     fn dashes(&self, node: &Node, items: &[Node]) -> Vec<usize> {
         let mut dashes = Vec::with_capacity(items.len());
         let mut at = node.start;
@@ -214,7 +217,7 @@ impl Differ<'_> {
                             let at = self.block_start(list.after, dashes[0]);
                             self.splice(at..at, text);
                         }
-                        // Before the first dash: what stands in front of it serves the new item.
+                        // The first dash is mid-line, so the new item takes over that line's prefix.
                         None => {
                             let own = &text[dash_column..];
                             let indent = " ".repeat(dash_column);
@@ -227,7 +230,7 @@ impl Differ<'_> {
     }
 }
 
-/// Returns what the items of a list in lines have in common.
+/// Returns the style shared by the items of a block sequence.
 fn common_style(text: &str, items: &[Node]) -> ItemStyle {
     if let Some(quote) = common_quote(items) {
         return ItemStyle::Quoted(quote);
@@ -245,7 +248,7 @@ fn common_style(text: &str, items: &[Node]) -> ItemStyle {
             json: items.iter().all(is_json),
         }
     } else {
-        ItemStyle::Own
+        ItemStyle::Mixed
     }
 }
 
@@ -279,14 +282,14 @@ fn spacing(text: &str, item: &Node, dash: usize) -> usize {
     }
 }
 
-/// Returns the comments that stand in lines of their own between the start of an item's lines and its dash.
+/// Returns the full-line comments between `start` and an item's dash.
 fn comments_above(text: &str, start: usize, dash: usize) -> String {
     let lines = text.get(start..line_start(text, dash)).unwrap_or_default();
     let is_comment = |line: &&str| line.trim_start().starts_with('#');
     lines.split_inclusive('\n').filter(is_comment).collect()
 }
 
-/// Returns the text of some lines with the replacements that fall into them.
+/// Returns a range of the text with the replacements applied.
 fn move_block(text: &str, start: usize, end: usize, splices: Vec<Splice>) -> Option<String> {
     let shifted = splices.into_iter().map(|splice| {
         let range = splice.range.start.checked_sub(start)?..splice.range.end.checked_sub(start)?;

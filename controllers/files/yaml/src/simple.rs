@@ -15,7 +15,7 @@ use super::scalar::{Meaning, resolve};
 /// Deeper nesting is left to the parser.
 const MAX_DEPTH: usize = 64;
 /// Longer keys are left to the parser, which has a limit for them.
-const LONGEST_KEY: usize = 256;
+const MAX_KEY_BYTES: usize = 256;
 
 /// Visits every document of a text, with the lines of some fields. Returns `None` as soon as the parser is needed.
 pub(crate) fn read_each(
@@ -24,7 +24,7 @@ pub(crate) fn read_each(
     visit: &mut dyn FnMut(Reading),
 ) -> Option<()> {
     let is_simple = |byte: u8| byte == b'\n' || (b' '..=b'~').contains(&byte);
-    // Without an early end many bytes are compared at once.
+    // No short-circuit, so that the loop is vectorized.
     let is_all_simple = text.bytes().fold(true, |all, byte| all & is_simple(byte));
     if !text.ends_with('\n') || !is_all_simple {
         return None;
@@ -33,7 +33,7 @@ pub(crate) fn read_each(
         text,
         at: 0,
         number: 1,
-        held: None,
+        peeked: None,
     };
     let mut is_first = true;
     while let Some(line) = reader.peek()? {
@@ -48,11 +48,11 @@ pub(crate) fn read_each(
             return None;
         }
         let mut lines = vec![first.number; fields.len()];
-        let mut watched = Watched {
+        let mut tracked = TrackedFields {
             lines: &mut lines,
             fields: fields.iter().copied().enumerate().collect(),
         };
-        let value = reader.mapping(0, &mut watched, 0)?;
+        let value = reader.mapping(0, &mut tracked, 0)?;
         is_first = false;
         visit(Reading {
             line: first.number,
@@ -72,7 +72,7 @@ pub(crate) fn read_each(
 #[derive(Debug, Clone, Copy)]
 struct Line<'a> {
     indent: usize,
-    /// From its first character that is no space to its end.
+    /// The line without its indentation.
     content: &'a str,
     number: u32,
     /// Where the next line starts.
@@ -88,7 +88,7 @@ impl<'a> Line<'a> {
         self.content == "-" || self.content.starts_with("- ")
     }
 
-    /// Splits the line into a key that stands for its own text, and what stands behind its colon.
+    /// Splits the line into a plain string key and the text after its colon.
     fn entry(&self) -> Option<(&'a str, &'a str)> {
         let in_key =
             |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'/' | b'-');
@@ -96,29 +96,29 @@ impl<'a> Line<'a> {
         let length = bytes.iter().take_while(|byte| in_key(byte)).count();
         let (key, rest) = self.content.split_at(length);
         let rest = rest.strip_prefix(':')?;
-        let is_plain_folder = rest.is_empty() || rest.starts_with(' ');
-        let is_plain = !key.is_empty() && !key.starts_with('-') && length <= LONGEST_KEY;
+        let is_separated = rest.is_empty() || rest.starts_with(' ');
+        let is_plain = !key.is_empty() && !key.starts_with('-') && length <= MAX_KEY_BYTES;
         let is_text = resolve(key) == Meaning::Text;
-        (is_plain_folder && is_plain && is_text).then(|| (key, rest.trim_start_matches(' ')))
+        (is_separated && is_plain && is_text).then(|| (key, rest.trim_start_matches(' ')))
     }
 }
 
-/// The fields whose lines are asked for, from the mapping that is being read on.
-struct Watched<'a, 'b> {
+/// The fields whose line numbers are requested, relative to the current mapping.
+struct TrackedFields<'a, 'b> {
     lines: &'a mut [u32],
     fields: Vec<(usize, &'b [&'b str])>,
 }
 
-impl<'b> Watched<'_, 'b> {
-    fn nothing() -> Watched<'static, 'static> {
-        Watched {
+impl<'b> TrackedFields<'_, 'b> {
+    fn none() -> TrackedFields<'static, 'static> {
+        TrackedFields {
             lines: &mut [],
             fields: Vec::new(),
         }
     }
 
-    /// Notes the line of a key, and goes on below it.
-    fn below(&mut self, key: &str, line: u32) -> Watched<'_, 'b> {
+    /// Records the line of a key and descends into it.
+    fn below(&mut self, key: &str, line: u32) -> TrackedFields<'_, 'b> {
         let mut fields = Vec::new();
         for (at, keys) in &self.fields {
             if let Some((first, rest)) = keys.split_first()
@@ -128,7 +128,7 @@ impl<'b> Watched<'_, 'b> {
                 fields.push((*at, rest));
             }
         }
-        Watched {
+        TrackedFields {
             lines: self.lines,
             fields,
         }
@@ -140,15 +140,15 @@ struct Reader<'a> {
     text: &'a str,
     at: usize,
     number: u32,
-    /// The line that was looked at and not taken yet, or the rest of one behind the dash of an item.
-    held: Option<Line<'a>>,
+    /// The peeked line, or the rest of a line after an item's dash.
+    peeked: Option<Line<'a>>,
 }
 
 impl<'a> Reader<'a> {
-    /// Returns the next line that says something, and passes over those before it.
+    /// Returns the next line, skipping blank lines and comments.
     fn peek(&mut self) -> Option<Option<Line<'a>>> {
-        if self.held.is_some() {
-            return Some(self.held);
+        if self.peeked.is_some() {
+            return Some(self.peeked);
         }
         loop {
             let rest = &self.text[self.at..];
@@ -174,19 +174,19 @@ impl<'a> Reader<'a> {
             if (is_mark("---") && !line.is_marker()) || is_mark("...") || is_mark("%") {
                 return None;
             }
-            self.held = Some(line);
-            return Some(self.held);
+            self.peeked = Some(line);
+            return Some(self.peeked);
         }
     }
 
-    /// Goes behind a line.
+    /// Consumes a line.
     fn take(&mut self, line: &Line<'_>) {
-        self.held = None;
+        self.peeked = None;
         self.at = line.next;
         self.number = line.number + 1;
     }
 
-    /// Returns the next line, unless the document ends or it belongs to something further out.
+    /// Returns the next line, unless the document ends or the line is indented less.
     fn within(&mut self, indent: usize) -> Option<ControlFlow<(), Line<'a>>> {
         Some(match self.peek()? {
             Some(line) if !line.is_marker() && line.indent >= indent => ControlFlow::Continue(line),
@@ -197,7 +197,7 @@ impl<'a> Reader<'a> {
     fn mapping(
         &mut self,
         indent: usize,
-        watched: &mut Watched<'_, '_>,
+        tracked: &mut TrackedFields<'_, '_>,
         depth: usize,
     ) -> Option<Value> {
         if depth > MAX_DEPTH {
@@ -210,9 +210,9 @@ impl<'a> Reader<'a> {
             }
             let (key, rest) = line.entry()?;
             self.take(&line);
-            let mut watched = watched.below(key, line.number);
+            let mut tracked = tracked.below(key, line.number);
             let value = if is_absent(rest) {
-                self.below_key(indent, &mut watched, depth)?
+                self.below_key(indent, &mut tracked, depth)?
             } else {
                 self.scalar(rest, indent)?
             };
@@ -223,17 +223,17 @@ impl<'a> Reader<'a> {
         Some(Value::Object(map))
     }
 
-    /// Reads what stands in the lines below a key; the items of a list may stand below its first character.
+    /// Reads the block value of a key. A list may have the same indentation as the key.
     fn below_key(
         &mut self,
         indent: usize,
-        watched: &mut Watched<'_, '_>,
+        tracked: &mut TrackedFields<'_, '_>,
         depth: usize,
     ) -> Option<Value> {
         match self.within(indent)? {
             ControlFlow::Continue(line) if line.is_item() => self.sequence(line.indent, depth + 1),
             ControlFlow::Continue(line) if line.indent > indent => {
-                self.mapping(line.indent, watched, depth + 1)
+                self.mapping(line.indent, tracked, depth + 1)
             }
             ControlFlow::Continue(_) | ControlFlow::Break(()) => Some(Value::Null),
         }
@@ -249,7 +249,7 @@ impl<'a> Reader<'a> {
                 return None;
             }
             if !line.is_item() {
-                // A key, whose list stood below its first character.
+                // The next key, after an unindented list.
                 break;
             }
             items.push(self.item(&line, depth)?);
@@ -267,7 +267,7 @@ impl<'a> Reader<'a> {
                     self.sequence(line.indent, depth + 1)
                 }
                 ControlFlow::Continue(line) => {
-                    self.mapping(line.indent, &mut Watched::nothing(), depth + 1)
+                    self.mapping(line.indent, &mut TrackedFields::none(), depth + 1)
                 }
                 ControlFlow::Break(()) => Some(Value::Null),
             };
@@ -278,18 +278,17 @@ impl<'a> Reader<'a> {
             ..*line
         };
         if inner.is_item() {
-            self.held = Some(inner);
+            self.peeked = Some(inner);
             return self.sequence(inner.indent, depth + 1);
         }
         if inner.entry().is_some() {
-            self.held = Some(inner);
-            return self.mapping(inner.indent, &mut Watched::nothing(), depth + 1);
+            self.peeked = Some(inner);
+            return self.mapping(inner.indent, &mut TrackedFields::none(), depth + 1);
         }
         self.scalar(rest, line.indent)
     }
 
-    /// Reads a scalar that starts in a line which was taken already. `indent` is that of the mapping or list
-    /// around it.
+    /// Reads a scalar that starts on the consumed line. `indent` is its parent's indentation.
     fn scalar(&mut self, text: &str, indent: usize) -> Option<Value> {
         let value = match text.as_bytes().first()? {
             b'|' => return self.literal(text, indent),
@@ -299,7 +298,7 @@ impl<'a> Reader<'a> {
             b'[' if without_comment(text) == "[]" => Value::Array(Vec::new()),
             _ => plain(text)?,
         };
-        // More of the text, or something that cannot stand here.
+        // A deeper line is a continuation or a syntax error.
         match self.within(indent + 1)? {
             ControlFlow::Continue(_) => None,
             ControlFlow::Break(()) => Some(value),
@@ -346,7 +345,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns whether nothing or only a comment stands behind a colon or a dash.
+/// Returns whether at most a comment follows a colon or dash.
 fn is_absent(rest: &str) -> bool {
     rest.is_empty() || rest.starts_with('#')
 }
@@ -363,7 +362,7 @@ fn find_pair(text: &str, pair: [u8; 2]) -> Option<usize> {
 }
 
 fn plain(text: &str) -> Option<Value> {
-    // Each of these means something else where a scalar starts, or only with what follows.
+    // These can be indicators at the start of a scalar.
     if text.starts_with([
         '?', ':', ',', '[', ']', '{', '}', '#', '&', '*', '!', '>', '%', '@', '`',
     ]) {
@@ -392,11 +391,11 @@ fn single_quoted(text: &str) -> Option<String> {
         value.push_str(&rest[..end]);
         rest = &rest[end + 1..];
         match rest.strip_prefix('\'') {
-            Some(behind) => {
+            Some(after) => {
                 value.push('\'');
-                rest = behind;
+                rest = after;
             }
-            None => return ends(rest).then_some(value),
+            None => return is_line_end(rest).then_some(value),
         }
     }
 }
@@ -406,11 +405,11 @@ fn double_quoted(text: &str) -> Option<String> {
     let end = rest.find(['"', '\\'])?;
     let value = &rest[..end];
     let rest = rest[end..].strip_prefix('"')?;
-    ends(rest).then(|| value.to_owned())
+    is_line_end(rest).then(|| value.to_owned())
 }
 
-/// Returns whether nothing but a comment stands behind a quoted scalar.
-fn ends(rest: &str) -> bool {
+/// Returns whether at most a comment follows a quoted scalar.
+fn is_line_end(rest: &str) -> bool {
     rest.is_empty() || rest.starts_with(" #") || without_comment(rest).is_empty()
 }
 
@@ -427,7 +426,7 @@ mod tests {
     const FIELDS: [&[&str]; 2] = [&["metadata", "name"], &["items"]];
 
     /// Reads a text in both ways and says whether it was simple.
-    fn compared(text: &str) -> bool {
+    fn check_against_parser(text: &str) -> bool {
         let Some(simple) = read(text, &FIELDS) else {
             return false;
         };
@@ -453,7 +452,7 @@ mod tests {
     #[test]
     fn what_most_manifests_hold_is_simple_and_means_the_same() {
         for text in SIMPLE {
-            assert!(compared(text), "{text:?} is not simple");
+            assert!(check_against_parser(text), "{text:?} is not simple");
         }
     }
 
@@ -530,7 +529,7 @@ mod tests {
                     _ => text.insert_str(at, pieces[next(pieces.len())]),
                 }
             }
-            simple += usize::from(compared(&text));
+            simple += usize::from(check_against_parser(&text));
         }
         assert!(simple > 10_000, "only {simple} texts were simple");
     }

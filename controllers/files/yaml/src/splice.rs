@@ -9,8 +9,8 @@ pub(crate) struct Splice {
     pub(crate) text: String,
 }
 
-/// Applies replacements; those at one place come in the order given, insertions before what replaces bytes
-/// there. Two deletions may overlap. Returns `None` when anything else does.
+/// Applies replacements. At one offset, insertions come first and keep their order. Returns `None` if two ranges
+/// overlap, unless both are deletions.
 pub(crate) fn apply(text: &str, mut splices: Vec<Splice>) -> Option<String> {
     splices.sort_by_key(|splice| (splice.range.start, !splice.range.is_empty()));
     let mut out = String::with_capacity(text.len());

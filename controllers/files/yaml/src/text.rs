@@ -1,13 +1,12 @@
 //! Helpers for lines, columns and whitespace.
 
-/// The mark that some editors put before the first character.
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// Replaces a byte order mark that starts a later document, as in files that were concatenated with `---`. It is put at
 /// the end of the separator's line and has the mark's length, so no position moves.
 const MARK_PLACEHOLDER: &str = "\t \t";
 
-/// A text made ready for the parser, and what has to be put back afterwards.
+/// Input normalized for the parser, with the state to undo that.
 #[derive(Debug)]
 pub(crate) struct Prepared<'a> {
     /// Without byte order mark, ending with a line break of some kind.
@@ -35,7 +34,7 @@ impl<'a> Prepared<'a> {
             Some(at) if body[..at].ends_with('\r') => "\r\n",
             _ => "\n",
         };
-        // The other characters end a line as well to the parser, though to no editor.
+        // The parser also treats the Unicode separators as line breaks.
         let padded =
             !body.is_empty() && !body.ends_with(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}']);
         let replaced = with_placeholders(body);
@@ -58,7 +57,7 @@ impl<'a> Prepared<'a> {
         self.marks * BYTE_ORDER_MARK.len_utf8()
     }
 
-    /// Puts back what was taken off.
+    /// Undoes the normalization.
     pub(crate) fn restore(&self, mut body: String) -> String {
         if self.padded && body.ends_with('\n') {
             body.pop();
@@ -69,7 +68,7 @@ impl<'a> Prepared<'a> {
         self.mark(body)
     }
 
-    /// Puts back the byte order mark only.
+    /// Restores only the byte order marks.
     pub(crate) fn mark(&self, mut body: String) -> String {
         if self.has_placeholders {
             let restore = |line: &str| match separator(line) {
@@ -125,12 +124,12 @@ fn with_placeholders(body: &str) -> Option<String> {
     Some(replaced)
 }
 
-/// Returns the first byte of the line that holds this one.
+/// Returns the start of the line that contains this offset.
 pub(crate) fn line_start(text: &str, at: usize) -> usize {
     text[..at].rfind('\n').map_or(0, |newline| newline + 1)
 }
 
-/// Returns the end of the line that holds this byte, without its line break.
+/// Returns the end of the line that contains this offset, before its line break.
 pub(crate) fn line_end(text: &str, at: usize) -> usize {
     let end = text[at..]
         .find('\n')
@@ -142,7 +141,7 @@ pub(crate) fn line_end(text: &str, at: usize) -> usize {
     }
 }
 
-/// Returns the first byte of the line after the one that holds this byte.
+/// Returns the start of the next line.
 pub(crate) fn next_line(text: &str, at: usize) -> usize {
     text[at..]
         .find('\n')
@@ -154,7 +153,7 @@ pub(crate) fn column(text: &str, at: usize) -> usize {
     text[line_start(text, at)..at].chars().count()
 }
 
-/// Returns whether only spaces stand before the byte on its line.
+/// Returns whether only spaces precede the offset on its line.
 pub(crate) fn starts_line(text: &str, at: usize) -> bool {
     text[line_start(text, at)..at]
         .bytes()
@@ -175,7 +174,7 @@ pub(crate) fn skip_trivia(text: &str, from: usize) -> usize {
     at
 }
 
-/// Returns the place after the last character before this byte that is not a space or tab.
+/// Moves an offset back over spaces and tabs.
 pub(crate) fn trim_blanks_before(text: &str, at: usize) -> usize {
     text[..at].trim_end_matches([' ', '\t']).len()
 }

@@ -17,21 +17,21 @@ pub struct Document {
     /// The bytes of `---`, with the directives before it; `None` where the document starts without.
     pub marker: Option<Range<usize>>,
     pub root: Node,
-    /// The first thing that makes it unsafe to edit.
+    /// The first construct that is unsafe to edit.
     pub problem: Option<Problem>,
 }
 
 impl Document {
-    /// Returns whether it holds nothing, or comments only.
+    /// Returns whether it is empty or has only comments.
     pub fn is_empty(&self) -> bool {
         self.root.is_missing() && self.root.properties.is_none()
     }
 
-    /// Returns whether it means a value.
+    /// Returns whether it resolves to `value`.
     pub fn means(&self, value: &Value) -> bool {
         match self.problem {
             None => self.root.equals(value),
-            // Keys may stand twice, and only one of them counts.
+            // `equals` does not handle duplicate keys.
             Some(_) => same(&self.root.to_value(), value),
         }
     }
@@ -41,7 +41,7 @@ impl Document {
         &text[self.root.outer_start()..self.root.outer_end()]
     }
 
-    /// Returns where its content starts; an empty one is pointed at by its separator.
+    /// Returns the offset of its content, or of its separator if it is empty.
     pub fn first_byte(&self) -> usize {
         match &self.marker {
             Some(marker) if self.is_empty() => marker.start,
@@ -50,7 +50,7 @@ impl Document {
     }
 }
 
-/// Something that makes a document unsafe to edit.
+/// A construct that makes a document unsafe to edit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
     pub kind: ProblemKind,
@@ -105,7 +105,7 @@ pub struct Node {
     pub properties: Option<Range<usize>>,
     pub anchor: Option<String>,
     pub tagged: bool,
-    /// Whether an alias or a merge key stands at or below this node.
+    /// Whether this subtree contains an alias or a merge key.
     pub has_alias: bool,
 }
 
@@ -114,7 +114,7 @@ pub enum Kind {
     Scalar {
         style: Style,
         text: String,
-        /// What it means; `None` where that is its text.
+        /// The resolved value; `None` for a string.
         value: Option<Value>,
     },
     Mapping {
@@ -190,7 +190,7 @@ impl Node {
             .map_or(self.end, |range| range.end.max(self.end))
     }
 
-    /// Returns whether nothing stands where the value would be.
+    /// Returns whether the value is omitted, as in `key:`.
     pub fn is_missing(&self) -> bool {
         self.start == self.end
             && matches!(
@@ -202,7 +202,7 @@ impl Node {
             )
     }
 
-    /// Returns whether the node is a mapping or a list in lines of its own.
+    /// Returns whether the node is a block mapping or block sequence.
     pub fn is_block_collection(&self) -> bool {
         match &self.kind {
             Kind::Mapping { flow, .. } | Kind::Sequence { flow, .. } => !flow,
@@ -210,7 +210,7 @@ impl Node {
         }
     }
 
-    /// Returns the meaning, with aliases and merge keys resolved.
+    /// Returns the value, with aliases and merge keys resolved.
     pub fn to_value(&self) -> Value {
         match &self.kind {
             Kind::Scalar { text, value, .. } => match value {
@@ -235,7 +235,7 @@ impl Node {
         }
     }
 
-    /// Returns the meaning and gives the node up for it, which copies no text.
+    /// Like [`Self::to_value`], without copying strings.
     pub fn into_value(self) -> Value {
         match self.kind {
             Kind::Scalar { text, value, .. } => value.unwrap_or(Value::String(text)),
@@ -259,7 +259,7 @@ impl Node {
         }
     }
 
-    /// Compares the meaning with a value, without building it. No key may stand twice.
+    /// Compares the node with a value without converting it. The node must have no duplicate keys.
     pub fn equals(&self, other: &Value) -> bool {
         match (&self.kind, other) {
             (Kind::Scalar { text, value, .. }, other) => match value {
@@ -290,7 +290,7 @@ impl Node {
     }
 }
 
-/// Adds the keys of a merged mapping, or of each mapping of a list; what is there already wins.
+/// Merges a mapping or a list of mappings. Existing keys win.
 pub(crate) fn merge_into(map: &mut Map<String, Value>, merged: Value) {
     match merged {
         Value::Object(merged) => {

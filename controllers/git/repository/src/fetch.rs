@@ -97,7 +97,7 @@ fn receive(
     extent: Extent,
 ) -> Result<Fetched, RemoteError> {
     let limits = transport.limits();
-    let (timeout, mut room) = match extent {
+    let (timeout, mut remaining) = match extent {
         Extent::Alone => (limits.first_fetch_timeout, u64::MAX),
         Extent::Since(_) => (limits.call_timeout, limits.max_history_bytes),
         Extent::Depth(_) => (limits.first_fetch_timeout, SEARCHED_BYTES),
@@ -109,10 +109,10 @@ fn receive(
         extent,
         is_unknown: false,
     };
-    let Err(error) = converse(session.into_gix()?, store, &mut wanted, &mut room) else {
+    let Err(error) = run_protocol(session.into_gix()?, store, &mut wanted, &mut remaining) else {
         return Ok(Fetched::All);
     };
-    if wanted.is_unknown || room == 0 {
+    if wanted.is_unknown || remaining == 0 {
         return Ok(Fetched::Nothing);
     }
     match (
@@ -125,12 +125,12 @@ fn receive(
     }
 }
 
-/// Runs the fetch protocol. `room` is the remaining byte budget for objects, and is updated.
-fn converse(
+/// Runs the fetch protocol. `remaining` is the remaining byte budget for objects, and is updated.
+fn run_protocol(
     mut transport: Box<dyn GixTransport>,
     store: &Store,
     wanted: &mut Wanted,
-    room: &mut u64,
+    remaining: &mut u64,
 ) -> gix::Result<()> {
     // Without this, gix would call the machine's credential helpers.
     let no_credential = |_| Ok(None);
@@ -152,9 +152,9 @@ fn converse(
     gix::protocol::fetch(
         wanted,
         |pack, progress, interrupt| {
-            let mut pack = pack.take(*room);
+            let mut pack = pack.take(*remaining);
             let written = store.write_pack(&mut pack, progress, interrupt);
-            *room = pack.limit();
+            *remaining = pack.limit();
             written.map(|()| true)
         },
         Discard,

@@ -3,7 +3,7 @@
 use crate::advertisement::{Advertisement, ObjectFormat};
 use crate::endpoint::Limits;
 use crate::error::RemoteError;
-use crate::session::{Answer, Protocol, Service, Session, Transport, refs_error};
+use crate::session::{Protocol, ResponseStream, Service, Session, Transport, refs_error};
 use crate::wire::packet;
 use crate::wire::refs::{self, Capabilities, Greeting};
 

@@ -24,7 +24,7 @@ pub struct Closed;
 #[derive(Clone)]
 pub struct BranchHandle {
     pub(crate) inbox: mpsc::Sender<Envelope>,
-    pub(crate) room: Arc<Semaphore>,
+    pub(crate) capacity: Arc<Semaphore>,
     pub(crate) intake: watch::Receiver<IntakeState>,
     pub(crate) saves: Reader<SaveStatuses>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -33,11 +33,11 @@ pub struct BranchHandle {
 /// A queued message and its inbox permit.
 pub(crate) struct Envelope {
     pub(crate) arrived: model::Now,
-    pub(crate) letter: InboxItem,
+    pub(crate) item: InboxItem,
     /// Signalled once the state machine has the message and, for a change, the journal has it too.
-    pub(crate) taken: Option<oneshot::Sender<()>>,
+    pub(crate) ack: Option<oneshot::Sender<()>>,
     /// Released once the state machine has the message.
-    pub(crate) room: Option<OwnedSemaphorePermit>,
+    pub(crate) capacity: Option<OwnedSemaphorePermit>,
 }
 
 pub(crate) enum InboxItem {
@@ -130,33 +130,33 @@ impl BranchHandle {
 
     async fn payload(
         &self,
-        letter: InboxItem,
+        item: InboxItem,
     ) -> Result<impl Future<Output = Result<(), Closed>> + Send + use<>, Closed> {
         let mut intake = self.intake.clone();
         intake
             .wait_for(|state| *state == IntakeState::Open)
             .await
             .map_err(|_| Closed)?;
-        let room = Arc::clone(&self.room)
+        let capacity = Arc::clone(&self.capacity)
             .acquire_owned()
             .await
             .map_err(|_| Closed)?;
-        let (taken, answer) = oneshot::channel();
-        self.send(letter, Some(taken), Some(room)).await?;
+        let (ack, answer) = oneshot::channel();
+        self.send(item, Some(ack), Some(capacity)).await?;
         Ok(async move { answer.await.map_err(|_| Closed) })
     }
 
     async fn send(
         &self,
-        letter: InboxItem,
-        taken: Option<oneshot::Sender<()>>,
-        room: Option<OwnedSemaphorePermit>,
+        item: InboxItem,
+        ack: Option<oneshot::Sender<()>>,
+        capacity: Option<OwnedSemaphorePermit>,
     ) -> Result<(), Closed> {
         let envelope = Envelope {
             arrived: self.clock.now(),
-            letter,
-            taken,
-            room,
+            item,
+            ack,
+            capacity,
         };
         self.inbox.send(envelope).await.map_err(|_| Closed)
     }

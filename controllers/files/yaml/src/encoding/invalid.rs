@@ -28,7 +28,7 @@ pub(super) fn restore(original: &[u8], edited: &str) -> Vec<u8> {
         .collect()
 }
 
-/// Does the same within changed lines, for a comment behind an edited value.
+/// Does the same within changed lines, for a comment after an edited value.
 fn restore_characters(original: &[u8], edited: &str) -> Vec<u8> {
     if !edited.contains(char::REPLACEMENT_CHARACTER)
         || original.len() + edited.len() > MAX_COMPARED_BYTES

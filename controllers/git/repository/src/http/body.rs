@@ -6,30 +6,30 @@ use bytes::{Buf, Bytes};
 
 use super::exchange::from_reqwest;
 use crate::error::RemoteError;
-use crate::session::{Answer, AnswerLimit, Failure, Waiter};
+use crate::session::{Failure, ResponseLimit, ResponseStream, Waiter};
 
 /// Streams a response. At most one chunk is in memory.
-pub(crate) struct AnswerReader {
+pub(crate) struct ResponseReader {
     response: reqwest::Response,
     waiter: Waiter,
     chunk: Bytes,
-    left: u64,
+    remaining: u64,
     too_large: &'static str,
     failure: Failure,
 }
 
-impl AnswerReader {
+impl ResponseReader {
     pub(super) fn new(
         response: reqwest::Response,
         waiter: Waiter,
-        (limit, too_large): AnswerLimit,
+        (limit, too_large): ResponseLimit,
         failure: Failure,
     ) -> Self {
         Self {
             response,
             waiter,
             chunk: Bytes::new(),
-            left: limit,
+            remaining: limit,
             too_large,
             failure,
         }
@@ -46,7 +46,7 @@ impl AnswerReader {
             .map_err(|error| self.failure.keep(error))?;
         self.chunk = arrived.unwrap_or_default();
         let size = u64::try_from(self.chunk.len()).unwrap_or(u64::MAX);
-        self.left = self.left.checked_sub(size).ok_or_else(|| {
+        self.remaining = self.remaining.checked_sub(size).ok_or_else(|| {
             let what = self.too_large;
             self.failure.keep(RemoteError::TooLarge { what })
         })?;
@@ -54,12 +54,12 @@ impl AnswerReader {
     }
 }
 
-impl Answer for AnswerReader {
+impl ResponseStream for ResponseReader {
     /// Drains the rest of the body so that the connection can be reused. If the server keeps sending, the
     /// connection is dropped.
     fn finish(mut self) {
-        const TIMEOUT: u64 = 64 * 1024;
-        let rest = io::copy(&mut self.by_ref().take(TIMEOUT), &mut io::sink());
+        const MAX_DRAIN_BYTES: u64 = 64 * 1024;
+        let rest = io::copy(&mut self.by_ref().take(MAX_DRAIN_BYTES), &mut io::sink());
         if rest.is_err() {
             // The parsed part is complete, so an error here does not matter.
             drop(self.failure.take());
@@ -67,7 +67,7 @@ impl Answer for AnswerReader {
     }
 }
 
-impl Read for AnswerReader {
+impl Read for ResponseReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let available = self.fill_buf()?;
         let count = available.len().min(buffer.len());
@@ -77,7 +77,7 @@ impl Read for AnswerReader {
     }
 }
 
-impl BufRead for AnswerReader {
+impl BufRead for ResponseReader {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.chunk.is_empty() {
             self.advance()?;

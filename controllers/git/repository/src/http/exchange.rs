@@ -1,4 +1,4 @@
-//! One conversation with one Git server: ask for refs, then call the service any number of times.
+//! A smart HTTP session: the ref advertisement, then any number of service calls.
 
 use std::error::Error as _;
 use std::time::{Duration, Instant, SystemTime};
@@ -15,58 +15,57 @@ use reqwest::{RequestBuilder, Response, StatusCode, Url};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
-use super::body::AnswerReader;
+use super::body::ResponseReader;
 use super::gix_backend::GixHttp;
-use super::redirect::{Base, MOST_REDIRECTS};
+use super::redirect::{BaseUrl, MAX_REDIRECTS};
 use crate::credential::{Credential, TlsTrust};
 use crate::endpoint::{Endpoint, Limits, ProxyPolicy};
 use crate::error::RemoteError;
 use crate::redactor::Redactor;
 use crate::session::{
-    AnswerLimit, CallError, Failure, Protocol, Sent, Service, Session, Transport, Waiter,
+    CallError, Failure, Protocol, ResponseLimit, Sent, Service, Session, Transport, Waiter,
 };
 use crate::text;
 
-/// How we name ourselves. Some hosts serve the Git protocol only to programs called `git/...`.
+/// The `User-Agent`. Some hosts serve the Git protocol only to `git/...`.
 const AGENT: &str = concat!("git/gitops-reverser-", env!("CARGO_PKG_VERSION"));
 /// The longest `Retry-After` delay that is honoured.
-const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(3600);
-/// So many bytes of what a failed answer says to people are read.
-const LONGEST_WORDS: usize = 1024;
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
+/// The limit for reading the body of an error response.
+const MAX_ERROR_BODY_BYTES: usize = 1024;
 /// How long an idle connection is kept; shorter than the usual limit of servers and their proxies.
-const KEEP_IDLE: Duration = Duration::from_secs(30);
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A Git repository over HTTP(S). Keep it for the life of an endpoint: it reuses its connections, and so do its copies.
+/// A Git repository over HTTP(S). Keep it for the life of an endpoint: it and its clones share a connection pool.
 #[derive(Debug, Clone)]
 pub struct HttpRemote {
     client: reqwest::Client,
     runtime: Handle,
     cancel: CancellationToken,
-    base: Base,
+    base: BaseUrl,
     authorization: Option<HeaderValue>,
     redactor: Redactor,
     limits: Limits,
     end_by: Option<Instant>,
 }
 
-/// A conversation with its own deadline.
-pub(crate) struct Exchange {
+/// A session with its own deadline.
+pub(crate) struct HttpSession {
     http: HttpRemote,
     service: Service,
     protocol: Protocol,
-    base: Base,
+    base: BaseUrl,
     waiter: Waiter,
-    /// Why a reader of this conversation failed.
+    /// The error of a failed response reader.
     pub(super) failure: Failure,
 }
 
 impl HttpRemote {
-    /// Prepares to speak with the endpoint; nothing is sent. The process's TLS provider must be installed.
-    /// Calls wait on `runtime`, so they must not be made from one of its async workers; `cancel` ends the
-    /// call that is running and all later ones.
+    /// Creates the client without connecting. The process's TLS provider must be installed. Calls block on `runtime`,
+    /// so they must not run on its async workers. `cancel` aborts the running call and all later ones.
     ///
     /// # Errors
-    /// Fails when the URL is not one for HTTP or the certificate authorities cannot be read.
+    /// Fails if the URL is not HTTP(S) or the CA certificates cannot be read.
     pub fn new(
         endpoint: &Endpoint,
         runtime: Handle,
@@ -85,7 +84,7 @@ impl HttpRemote {
             client: build_client(endpoint, url.scheme() == "https")?,
             runtime,
             cancel,
-            base: Base::new(url),
+            base: BaseUrl::new(url),
             authorization: authorization(&credential)?,
             redactor: Redactor::over(&credential),
             limits: endpoint.limits,
@@ -95,14 +94,14 @@ impl HttpRemote {
 }
 
 impl Transport for HttpRemote {
-    type Session = Exchange;
+    type Session = HttpSession;
 
     fn limits(&self) -> Limits {
         self.limits.ending_by(self.end_by, Instant::now())
     }
 
-    fn end_by(&mut self, moment: Option<Instant>) {
-        self.end_by = moment;
+    fn end_by(&mut self, deadline: Option<Instant>) {
+        self.end_by = deadline;
     }
 
     fn redactor(&self) -> &Redactor {
@@ -114,9 +113,9 @@ impl Transport for HttpRemote {
         service: Service,
         protocol: Protocol,
         timeout: Duration,
-    ) -> Result<Exchange, RemoteError> {
+    ) -> Result<HttpSession, RemoteError> {
         let (runtime, cancel) = (self.runtime.clone(), self.cancel.clone());
-        Ok(Exchange {
+        Ok(HttpSession {
             http: self.clone(),
             service,
             protocol,
@@ -127,14 +126,14 @@ impl Transport for HttpRemote {
     }
 }
 
-impl Session for Exchange {
-    type Answer = AnswerReader;
+impl Session for HttpSession {
+    type ResponseStream = ResponseReader;
 
-    /// Asks for the advertisement, following redirects by the rules.
-    fn advertise(&mut self) -> Result<AnswerReader, RemoteError> {
-        let below = format!("info/refs?service={}", self.service.as_str());
-        for _ in 0..=MOST_REDIRECTS {
-            let request = self.http.client.get(self.base.join(&below));
+    /// Requests the ref advertisement, following allowed redirects.
+    fn advertise(&mut self) -> Result<ResponseReader, RemoteError> {
+        let resource = format!("info/refs?service={}", self.service.as_str());
+        for _ in 0..=MAX_REDIRECTS {
+            let request = self.http.client.get(self.base.join(&resource));
             let mut response = self.send(request).map_err(|failed| failed.error)?;
             if response.status().is_redirection() {
                 let rule = |rule| RemoteError::Redirect { rule };
@@ -142,7 +141,7 @@ impl Session for Exchange {
                 let location = location
                     .and_then(|value| value.to_str().ok())
                     .ok_or_else(|| rule("it has no Location header"))?;
-                self.base = self.base.redirected(&below, location).map_err(rule)?;
+                self.base = self.base.redirected(&resource, location).map_err(rule)?;
                 continue;
             }
             self.check_status(&mut response)?;
@@ -156,7 +155,11 @@ impl Session for Exchange {
     }
 
     /// Sends one request to the service. A redirect here means that the service did not run.
-    fn call(&mut self, request: Vec<u8>, limit: AnswerLimit) -> Result<AnswerReader, CallError> {
+    fn call(
+        &mut self,
+        request: Vec<u8>,
+        limit: ResponseLimit,
+    ) -> Result<ResponseReader, CallError> {
         let service = self.service.as_str();
         let request = self
             .http
@@ -173,7 +176,7 @@ impl Session for Exchange {
             })?;
         self.check_content_type(&response, "result")
             .map_err(|error| CallError {
-                sent: Sent::Perhaps,
+                sent: Sent::Unknown,
                 error,
             })?;
         Ok(self.reader(response, limit))
@@ -196,7 +199,7 @@ impl Session for Exchange {
     }
 }
 
-impl Exchange {
+impl HttpSession {
     pub(super) fn max_fetch_bytes(&self) -> u64 {
         self.http.limits.max_fetch_bytes
     }
@@ -218,19 +221,19 @@ impl Exchange {
                 from_reqwest(&error, "the response")
             })
         };
-        let answer = self.waiter.wait("the response", sending);
-        answer.map_err(|error| CallError {
+        let result = self.waiter.wait("the response", sending);
+        result.map_err(|error| CallError {
             sent: if connect_failed {
                 Sent::Nothing
             } else {
-                Sent::Perhaps
+                Sent::Unknown
             },
             error,
         })
     }
 
-    fn reader(&self, response: Response, limit: (u64, &'static str)) -> AnswerReader {
-        AnswerReader::new(response, self.waiter.clone(), limit, self.failure.clone())
+    fn reader(&self, response: Response, limit: (u64, &'static str)) -> ResponseReader {
+        ResponseReader::new(response, self.waiter.clone(), limit, self.failure.clone())
     }
 
     fn check_status(&self, response: &mut Response) -> Result<(), RemoteError> {
@@ -244,42 +247,41 @@ impl Exchange {
             },
             StatusCode::FORBIDDEN => RemoteError::Forbidden {
                 retry_after: retry_after(response),
-                words: self.words(response),
+                words: self.error_body(response),
             },
             _ => RemoteError::ServerError {
                 status: status.as_u16(),
                 retry_after: retry_after(response),
-                words: self.words(response),
+                words: self.error_body(response),
             },
         })
     }
 
-    /// Reads what a failed answer says to people. Pages for browsers say nothing that helps, and one that does not
-    /// arrive is not waited for beyond the limits.
-    fn words(&self, response: &mut Response) -> String {
+    /// Reads a plain-text error body, within the size and time limits. HTML pages are ignored.
+    fn error_body(&self, response: &mut Response) -> String {
         let kind = response.headers().get(CONTENT_TYPE);
         let kind = kind.and_then(|kind| kind.to_str().ok()).unwrap_or_default();
         if !kind.starts_with("text/plain") {
             return String::new();
         }
-        let mut words = Vec::new();
-        while words.len() < LONGEST_WORDS {
+        let mut body = Vec::new();
+        while body.len() < MAX_ERROR_BODY_BYTES {
             let chunk = async {
                 response
                     .chunk()
                     .await
-                    .map_err(|e| from_reqwest(&e, "words"))
+                    .map_err(|e| from_reqwest(&e, "the error body"))
             };
-            match self.waiter.wait("words", chunk) {
-                Ok(Some(chunk)) => words.extend_from_slice(&chunk),
+            match self.waiter.wait("the error body", chunk) {
+                Ok(Some(chunk)) => body.extend_from_slice(&chunk),
                 Ok(None) | Err(_) => break,
             }
         }
-        words.truncate(LONGEST_WORDS);
-        text::shown(&words)
+        body.truncate(MAX_ERROR_BODY_BYTES);
+        text::shown(&body)
     }
 
-    /// Checks the media type, without its parameters: whatever else a proxy or a login page sends is not Git.
+    /// Checks the media type, ignoring its parameters. This detects proxy and login pages.
     fn check_content_type(&self, response: &Response, kind: &str) -> Result<(), RemoteError> {
         let wanted = format!("application/x-{}-{kind}", self.service.as_str());
         let got = response.headers().get(CONTENT_TYPE);
@@ -302,21 +304,21 @@ fn build_client(endpoint: &Endpoint, tls: bool) -> Result<reqwest::Client, Remot
         .no_gzip()
         .http1_only()
         .tcp_nodelay(true)
-        .pool_idle_timeout(KEEP_IDLE)
-        // A request may follow an answer before its connection is back in the pool, and then opens another. With room
-        // for one only, that would be a handshake for nothing each time.
+        .pool_idle_timeout(POOL_IDLE_TIMEOUT)
+        // A request can start before the previous connection is back in the pool, and then opens a second one. Keeping
+        // both avoids a handshake each time.
         .pool_max_idle_per_host(2)
         .connect_timeout(endpoint.limits.connect_timeout);
     if endpoint.proxy == ProxyPolicy::Direct {
         builder = builder.no_proxy();
     }
     if let TlsTrust::SystemAnd(bundle) = &endpoint.trust {
-        let config = super::tls::trusting(bundle).map_err(|error| RemoteError::Tls {
+        let config = super::tls::client_config(bundle).map_err(|error| RemoteError::Tls {
             detail: text::shown(error.to_string().as_bytes()),
         })?;
         builder = builder.tls_backend_preconfigured(config);
     } else if !tls {
-        // Plain HTTP needs no authorities, and reading those of the system takes time and may fail.
+        // Plain HTTP needs no root certificates, and loading the system's is slow and can fail.
         builder = builder.tls_certs_only([]);
     }
     builder
@@ -345,23 +347,22 @@ fn authorization(credential: &Credential) -> Result<Option<HeaderValue>, RemoteE
     Ok(Some(value))
 }
 
-/// Says what a failed status means for the effect of a request: a server that rejects the request itself
-/// did not run the service, while one that reports an error of its own may have run it before.
+/// Classifies a failed request: after 3xx or 4xx the service did not run; after 5xx it may have.
 fn effect_of(status: StatusCode) -> Sent {
     if status.is_client_error() || status.is_redirection() {
-        Sent::TurnedAway
+        Sent::Rejected
     } else {
-        Sent::Perhaps
+        Sent::Unknown
     }
 }
 
 fn retry_after(response: &Response) -> Option<Duration> {
     let text = |name| response.headers().get(name)?.to_str().ok();
-    wait_of(text(RETRY_AFTER)?, text(DATE), SystemTime::now())
+    parse_retry_after(text(RETRY_AFTER)?, text(DATE), SystemTime::now())
 }
 
-/// Reads how long to wait: seconds, or a date. A date is meant by the server's clock, which its answer tells.
-fn wait_of(text: &str, date: Option<&str>, clock: SystemTime) -> Option<Duration> {
+/// Parses `Retry-After`: seconds, or a date relative to the response's `Date` header.
+fn parse_retry_after(text: &str, date: Option<&str>, clock: SystemTime) -> Option<Duration> {
     let text = text.trim();
     let wait = match text.parse() {
         Ok(seconds) => Duration::from_secs(seconds),
@@ -372,10 +373,10 @@ fn wait_of(text: &str, date: Option<&str>, clock: SystemTime) -> Option<Duration
             at.duration_since(now).unwrap_or_default()
         }
     };
-    Some(wait.min(LONGEST_RETRY_AFTER))
+    Some(wait.min(MAX_RETRY_AFTER))
 }
 
-/// Turns the client's error into ours. Its text would show the URL, so only its causes are told.
+/// Converts a client error. Only its causes are reported, because its own message contains the URL.
 pub(super) fn from_reqwest(error: &reqwest::Error, phase: &'static str) -> RemoteError {
     let mut cause = error.source();
     let mut detail = None;
@@ -401,7 +402,7 @@ pub(super) fn from_reqwest(error: &reqwest::Error, phase: &'static str) -> Remot
     }
 }
 
-/// Finds the TLS library's error, which travels inside I/O errors and not as their source.
+/// Finds a rustls error, which I/O errors wrap without exposing it as their source.
 fn tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
     let mut current = error;
     loop {
@@ -433,7 +434,7 @@ mod tests {
             ("-1", None, None),
         ];
         for (text, date, seconds) in cases {
-            let wait = wait_of(text, date, an_hour_ahead);
+            let wait = parse_retry_after(text, date, an_hour_ahead);
             assert_eq!(wait, seconds.map(Duration::from_secs), "{text:?} {date:?}");
         }
     }

@@ -7,69 +7,69 @@ use std::rc::Rc;
 
 use gix_transport::client::blocking_io::http::{GetResponse, Http, PostBodyDataKind, PostResponse};
 
-use super::body::AnswerReader;
-use super::exchange::Exchange;
+use super::body::ResponseReader;
+use super::exchange::HttpSession;
 use crate::session::{Failure, Session};
 
-/// Routes gix's requests through an [`Exchange`]. The URLs and headers from gix are ignored, so that only the
-/// exchange decides where the credential is sent.
+/// Routes gix's requests through an [`HttpSession`]. The URLs and headers from gix are ignored, so that only the
+/// session decides where the credential is sent.
 pub(crate) struct GixHttp {
-    exchange: Rc<RefCell<Exchange>>,
+    session: Rc<RefCell<HttpSession>>,
     failure: Failure,
 }
 
 impl GixHttp {
-    pub(crate) fn new(exchange: Exchange) -> Self {
+    pub(crate) fn new(session: HttpSession) -> Self {
         Self {
-            failure: exchange.failure.clone(),
-            exchange: Rc::new(RefCell::new(exchange)),
+            failure: session.failure.clone(),
+            session: Rc::new(RefCell::new(session)),
         }
     }
 
-    fn request(&self, answer: Option<AnswerReader>) -> Rc<RefCell<Request>> {
+    fn request(&self, response: Option<ResponseReader>) -> Rc<RefCell<Request>> {
         Rc::new(RefCell::new(Request {
-            exchange: Rc::clone(&self.exchange),
+            session: Rc::clone(&self.session),
             body: Vec::new(),
-            answer,
+            response,
         }))
     }
 }
 
 /// A request that is sent when its response is first read, because only then is its body complete.
 pub(crate) struct Request {
-    exchange: Rc<RefCell<Exchange>>,
+    session: Rc<RefCell<HttpSession>>,
     body: Vec<u8>,
-    answer: Option<AnswerReader>,
+    response: Option<ResponseReader>,
 }
 
 impl Request {
-    fn answer(&mut self) -> io::Result<&mut AnswerReader> {
-        if self.answer.is_none() {
-            let mut exchange = self.exchange.borrow_mut();
-            let limit = (exchange.max_fetch_bytes(), "the fetched objects");
+    fn response(&mut self) -> io::Result<&mut ResponseReader> {
+        if self.response.is_none() {
+            let mut session = self.session.borrow_mut();
+            let limit = (session.max_fetch_bytes(), "the fetched objects");
             let body = std::mem::take(&mut self.body);
-            let answer = exchange
+            let response = session
                 .call(body, limit)
-                .map_err(|failed| exchange.failure.keep(failed.error))?;
-            self.answer = Some(answer);
+                .map_err(|failed| session.failure.keep(failed.error))?;
+            self.response = Some(response);
         }
-        self.answer
+        self.response
             .as_mut()
             .ok_or_else(|| io::Error::other("the response is no longer available"))
     }
 }
 
-/// Collects what gix writes.
+/// Buffers the request body that gix writes.
 pub(crate) struct RequestBody(Rc<RefCell<Request>>);
 
 /// The response body for gix. It is copied because gix holds the request and the response at the same time.
-pub(crate) struct AnswerBody {
+pub(crate) struct ResponseBody {
     request: Rc<RefCell<Request>>,
     copied: Vec<u8>,
     used: usize,
 }
 
-impl AnswerBody {
+impl ResponseBody {
     fn new(request: Rc<RefCell<Request>>) -> Self {
         Self {
             request,
@@ -90,7 +90,7 @@ impl Write for RequestBody {
     }
 }
 
-impl Read for AnswerBody {
+impl Read for ResponseBody {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let available = self.fill_buf()?;
         let count = available.len().min(buffer.len());
@@ -100,15 +100,15 @@ impl Read for AnswerBody {
     }
 }
 
-impl BufRead for AnswerBody {
+impl BufRead for ResponseBody {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.used == self.copied.len() {
             let mut request = self.request.borrow_mut();
-            let answer = request.answer()?;
+            let response = request.response()?;
             self.copied.clear();
             self.used = 0;
-            self.copied.extend_from_slice(answer.fill_buf()?);
-            answer.consume(self.copied.len());
+            self.copied.extend_from_slice(response.fill_buf()?);
+            response.consume(self.copied.len());
         }
         Ok(&self.copied[self.used..])
     }
@@ -120,7 +120,7 @@ impl BufRead for AnswerBody {
 
 impl Http for GixHttp {
     type Headers = Cursor<Vec<u8>>;
-    type ResponseBody = AnswerBody;
+    type ResponseBody = ResponseBody;
     type PostBody = RequestBody;
 
     fn get(
@@ -130,13 +130,13 @@ impl Http for GixHttp {
         _headers: impl IntoIterator<Item = impl AsRef<str>>,
     ) -> gix::Result<GetResponse<Self::Headers, Self::ResponseBody>> {
         let reader = self
-            .exchange
+            .session
             .borrow_mut()
             .advertise()
             .map_err(|error| gix::Error::from_error(self.failure.keep(error)))?;
         Ok(GetResponse {
             headers: content_type("advertisement"),
-            body: AnswerBody::new(self.request(Some(reader))),
+            body: ResponseBody::new(self.request(Some(reader))),
         })
     }
 
@@ -151,7 +151,7 @@ impl Http for GixHttp {
         Ok(PostResponse {
             headers: content_type("result"),
             post_body: RequestBody(Rc::clone(&request)),
-            body: AnswerBody::new(request),
+            body: ResponseBody::new(request),
         })
     }
 
@@ -160,7 +160,7 @@ impl Http for GixHttp {
     }
 }
 
-/// Repeats the header that the exchange has already checked, for gix checks it again.
+/// Rebuilds the header that the session has already checked, because gix checks it again.
 fn content_type(kind: &str) -> Cursor<Vec<u8>> {
     Cursor::new(format!("Content-Type: application/x-git-upload-pack-{kind}\n").into_bytes())
 }

@@ -2,15 +2,15 @@
 
 use reqwest::Url;
 
-/// The most redirects in a row.
-pub(super) const MOST_REDIRECTS: usize = 5;
+/// The maximum number of consecutive redirects.
+pub(super) const MAX_REDIRECTS: usize = 5;
 
 /// The address of a repository, to which `/info/refs` and the services are appended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Base(Url);
+pub(super) struct BaseUrl(Url);
 
-impl Base {
-    /// Takes a repository's URL without user, query and final slash.
+impl BaseUrl {
+    /// Strips the user, query and trailing slash from a repository URL.
     pub(super) fn new(mut url: Url) -> Self {
         // These fail only for URLs without a host, which `RepositoryUrl` does not let through.
         let _ = url.set_username("");
@@ -23,8 +23,8 @@ impl Base {
     }
 
     /// Returns the address of one resource below the repository.
-    pub(super) fn join(&self, below: &str) -> String {
-        format!("{}/{below}", self.0.as_str().trim_end_matches('/'))
+    pub(super) fn join(&self, resource: &str) -> String {
+        format!("{}/{resource}", self.0.as_str().trim_end_matches('/'))
     }
 
     /// Returns whether scheme, host and port are equal, so that the credential may be sent to both.
@@ -34,10 +34,11 @@ impl Base {
             && self.0.port_or_known_default() == other.0.port_or_known_default()
     }
 
-    /// Returns the base that a redirect of `below` leads to, or the rule that it breaks.
-    pub(super) fn redirected(&self, below: &str, location: &str) -> Result<Self, &'static str> {
-        let asked = Url::parse(&self.join(below)).map_err(|_| "its own address is not a URL")?;
-        let target = asked
+    /// Returns the base that a redirect of `resource` leads to, or the rule that it breaks.
+    pub(super) fn redirected(&self, resource: &str, location: &str) -> Result<Self, &'static str> {
+        let requested =
+            Url::parse(&self.join(resource)).map_err(|_| "its own address is not a URL")?;
+        let target = requested
             .join(location)
             .map_err(|_| "its target is not a URL")?;
         match (self.0.scheme(), target.scheme()) {
@@ -47,7 +48,7 @@ impl Base {
         }
         let base = target
             .as_str()
-            .strip_suffix(below)
+            .strip_suffix(resource)
             .and_then(|base| base.strip_suffix('/'))
             .ok_or("its target is not the same resource of another repository address")?;
         let base = Url::parse(base).map_err(|_| "its target is not a URL")?;
@@ -59,17 +60,17 @@ impl Base {
 mod tests {
     use super::*;
 
-    const BELOW: &str = "info/refs?service=git-upload-pack";
+    const RESOURCE: &str = "info/refs?service=git-upload-pack";
 
-    fn base(url: &str) -> Base {
-        Base::new(Url::parse(url).unwrap())
+    fn base(url: &str) -> BaseUrl {
+        BaseUrl::new(Url::parse(url).unwrap())
     }
 
     #[test]
     fn a_redirect_is_followed_by_the_rules() {
         let from = "https://git.example/team/app.git";
-        let same = |host: &str| format!("https://{host}/x/app.git/{BELOW}");
-        let cases: [(&str, String, Result<Base, &str>); 9] = [
+        let same = |host: &str| format!("https://{host}/x/app.git/{RESOURCE}");
+        let cases: [(&str, String, Result<BaseUrl, &str>); 9] = [
             (
                 from,
                 same("git.example"),
@@ -82,7 +83,7 @@ mod tests {
             ),
             (
                 from,
-                format!("/y/app.git/{BELOW}"),
+                format!("/y/app.git/{RESOURCE}"),
                 Ok(base("https://git.example/y/app.git")),
             ),
             (
@@ -97,12 +98,12 @@ mod tests {
             ),
             (
                 from,
-                format!("http://git.example/x/app.git/{BELOW}"),
+                format!("http://git.example/x/app.git/{RESOURCE}"),
                 Err("it downgrades from https to http"),
             ),
             (
                 from,
-                format!("ftp://git.example/{BELOW}"),
+                format!("ftp://git.example/{RESOURCE}"),
                 Err("its target is neither https nor http"),
             ),
             (
@@ -118,7 +119,7 @@ mod tests {
         ];
         for (from, location, expected) in cases {
             assert_eq!(
-                base(from).redirected(BELOW, &location),
+                base(from).redirected(RESOURCE, &location),
                 expected,
                 "{location}"
             );

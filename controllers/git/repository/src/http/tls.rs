@@ -11,7 +11,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use crate::credential::CaBundle;
 
 /// Returns a configuration that trusts the system's roots and the bundle.
-pub(super) fn trusting(bundle: &CaBundle) -> Result<ClientConfig, Error> {
+pub(super) fn client_config(bundle: &CaBundle) -> Result<ClientConfig, Error> {
     let builder = ClientConfig::builder();
     let roots = rustls_platform_verifier::Verifier::new_with_extra_roots(
         bundle.certificates().iter().cloned(),

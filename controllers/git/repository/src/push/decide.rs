@@ -82,9 +82,9 @@ pub(super) fn after_failed_call(failed: CallError, sent: &CommitId) -> PushOutco
     );
     match failed.sent {
         Sent::Nothing => PushOutcome::Failed(failed.error),
-        Sent::TurnedAway if too_busy => PushOutcome::Transient(failed.error),
-        Sent::TurnedAway => PushOutcome::Failed(failed.error),
-        Sent::Perhaps => PushOutcome::Ambiguous {
+        Sent::Rejected if too_busy => PushOutcome::Transient(failed.error),
+        Sent::Rejected => PushOutcome::Failed(failed.error),
+        Sent::Unknown => PushOutcome::Ambiguous {
             sent: sent.clone(),
             cause: failed.error,
         },

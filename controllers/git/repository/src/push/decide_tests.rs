@@ -176,14 +176,14 @@ fn a_call_without_an_answer_is_ambiguous_only_if_the_server_may_have_acted() {
         retry_after: None,
     };
     let cases = [
-        (server_error(503), Sent::Perhaps, "ambiguous"),
-        (server_error(429), Sent::TurnedAway, "transient"),
-        (server_error(408), Sent::TurnedAway, "transient"),
-        (server_error(413), Sent::TurnedAway, "failed"),
-        (RemoteError::Unauthorized, Sent::TurnedAway, "failed"),
+        (server_error(503), Sent::Unknown, "ambiguous"),
+        (server_error(429), Sent::Rejected, "transient"),
+        (server_error(408), Sent::Rejected, "transient"),
+        (server_error(413), Sent::Rejected, "failed"),
+        (RemoteError::Unauthorized, Sent::Rejected, "failed"),
         (
             RemoteError::TimedOut { phase: "x" },
-            Sent::Perhaps,
+            Sent::Unknown,
             "ambiguous",
         ),
         (RemoteError::Cancelled, Sent::Nothing, "failed"),

@@ -11,7 +11,8 @@ use crate::advertisement::{Advertisement, ObjectFormat};
 use crate::error::{RemoteError, StoreError};
 use crate::remote::{PushOutcome, PushRequest};
 use crate::session::{
-    Answer, CallError, Protocol, Sent, Service, Session, Transport, packet_error, refs_error,
+    CallError, Protocol, ResponseStream, Sent, Service, Session, Transport, packet_error,
+    refs_error,
 };
 use crate::store::Receiver;
 use crate::text;

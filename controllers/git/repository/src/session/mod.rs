@@ -39,9 +39,9 @@ pub(crate) enum Sent {
     /// No byte reached the server.
     Nothing,
     /// The server rejected the request without acting on it.
-    TurnedAway,
+    Rejected,
     /// The server may have acted on the request.
-    Perhaps,
+    Unknown,
 }
 
 /// A call that failed, and what that means for its effect.
@@ -52,7 +52,7 @@ pub(crate) struct CallError {
 }
 
 /// The size limit of a response, and its name for the error message.
-pub(crate) type AnswerLimit = (u64, &'static str);
+pub(crate) type ResponseLimit = (u64, &'static str);
 
 /// A transport to one remote.
 pub(crate) trait Transport {
@@ -80,13 +80,17 @@ pub(crate) trait Transport {
 /// A session with its own deadline.
 pub(crate) trait Session: Sized {
     /// A response from the service.
-    type Answer: Answer;
+    type ResponseStream: ResponseStream;
 
     /// Reads the advertisement. It must be called once, before any request.
-    fn advertise(&mut self) -> Result<Self::Answer, RemoteError>;
+    fn advertise(&mut self) -> Result<Self::ResponseStream, RemoteError>;
 
     /// Sends one request and returns the streaming response.
-    fn call(&mut self, request: Vec<u8>, limit: AnswerLimit) -> Result<Self::Answer, CallError>;
+    fn call(
+        &mut self,
+        request: Vec<u8>,
+        limit: ResponseLimit,
+    ) -> Result<Self::ResponseStream, CallError>;
 
     /// Returns the record of this session's first error.
     fn failure(&self) -> &Failure;
@@ -99,7 +103,7 @@ pub(crate) trait Session: Sized {
 }
 
 /// A streaming response.
-pub(crate) trait Answer: Read {
+pub(crate) trait ResponseStream: Read {
     /// Ends the reading after the part that was parsed.
     fn finish(self);
 }

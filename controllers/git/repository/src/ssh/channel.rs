@@ -15,7 +15,7 @@ use russh::{ChannelReadHalf, ChannelWriteHalf};
 
 use super::connection::{Connection, from_russh};
 use crate::error::RemoteError;
-use crate::session::{AnswerLimit, Failure, Waiter};
+use crate::session::{Failure, ResponseLimit, Waiter};
 use crate::text;
 
 /// The number of bytes sent between deadline checks.
@@ -23,7 +23,7 @@ const PIECE: usize = 32 * 1024;
 /// The most bytes that may come while we send.
 const MOST_UNREAD: usize = 4 << 20;
 /// The maximum number of bytes kept from stderr.
-const LONGEST_WORDS: usize = 8 * 1024;
+const MAX_MESSAGE_BYTES: usize = 8 * 1024;
 /// How long a service may take to leave after its last byte.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for closing the channel.
@@ -103,7 +103,7 @@ impl ServiceChannel {
     }
 
     /// Sets the size limit for further input.
-    pub(super) fn allow(&mut self, (bytes, too_large): AnswerLimit) {
+    pub(super) fn allow(&mut self, (bytes, too_large): ResponseLimit) {
         (self.left, self.too_large) = (bytes, too_large);
     }
 
@@ -270,8 +270,9 @@ impl Inbox {
                 }
             }
             Some(ChannelMsg::ExtendedData { data, .. }) => {
-                let room = LONGEST_WORDS.saturating_sub(self.words.len());
-                self.words.extend_from_slice(&data[..data.len().min(room)]);
+                let remaining = MAX_MESSAGE_BYTES.saturating_sub(self.words.len());
+                self.words
+                    .extend_from_slice(&data[..data.len().min(remaining)]);
             }
             Some(ChannelMsg::ExitStatus { exit_status }) => self.status = Some(exit_status),
             Some(ChannelMsg::ExitSignal { .. }) => self.status = Some(u32::MAX),

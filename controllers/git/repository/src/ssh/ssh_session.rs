@@ -12,7 +12,7 @@ use gix_transport::client::git::blocking_io::Connection as GixConnection;
 use super::channel::ServiceChannel;
 use crate::endpoint::Limits;
 use crate::error::RemoteError;
-use crate::session::{Answer, AnswerLimit, CallError, Failure, Sent, Service, Session};
+use crate::session::{CallError, Failure, ResponseLimit, ResponseStream, Sent, Service, Session};
 use crate::text;
 
 /// A session whose responses arrive in order on one stream.
@@ -33,15 +33,15 @@ impl SshSession {
         }
     }
 
-    fn answer(&self) -> SshAnswer {
-        SshAnswer(Rc::clone(&self.channel))
+    fn answer(&self) -> SshResponse {
+        SshResponse(Rc::clone(&self.channel))
     }
 }
 
 impl Session for SshSession {
-    type Answer = SshAnswer;
+    type ResponseStream = SshResponse;
 
-    fn advertise(&mut self) -> Result<SshAnswer, RemoteError> {
+    fn advertise(&mut self) -> Result<SshResponse, RemoteError> {
         let mut channel = self.channel.borrow_mut();
         channel.allow((self.limits.max_advertisement_bytes, "the list of refs"));
         begins_like_git(&mut channel)?;
@@ -49,7 +49,7 @@ impl Session for SshSession {
         Ok(self.answer())
     }
 
-    fn call(&mut self, request: Vec<u8>, limit: AnswerLimit) -> Result<SshAnswer, CallError> {
+    fn call(&mut self, request: Vec<u8>, limit: ResponseLimit) -> Result<SshResponse, CallError> {
         let mut channel = self.channel.borrow_mut();
         channel.allow(limit);
         if channel.has_left() {
@@ -67,7 +67,7 @@ impl Session for SshSession {
         }
         channel.send(request.into()).map_err(|error| CallError {
             error,
-            sent: Sent::Perhaps,
+            sent: Sent::Unknown,
         })?;
         drop(channel);
         Ok(self.answer())
@@ -127,15 +127,15 @@ fn begins_like_git(channel: &mut ServiceChannel) -> Result<(), RemoteError> {
 }
 
 /// A streaming response.
-pub(crate) struct SshAnswer(Rc<RefCell<ServiceChannel>>);
+pub(crate) struct SshResponse(Rc<RefCell<ServiceChannel>>);
 
-impl Read for SshAnswer {
+impl Read for SshResponse {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.borrow_mut().read(buffer)
     }
 }
 
-impl Answer for SshAnswer {
+impl ResponseStream for SshResponse {
     /// What follows belongs to the next answer.
     fn finish(self) {}
 }

@@ -11,7 +11,7 @@ use crate::advertisement::ObjectFormat;
 
 const MAIN: &str = "refs/heads/main";
 const SERVICE: &str = "git-receive-pack";
-const MOST_REFS: usize = 10;
+const MAX_REFS: usize = 10;
 
 /// A real session, to be spoiled.
 fn transcripts() -> Vec<Vec<u8>> {
@@ -129,12 +129,12 @@ proptest! {
         for spoil in &spoils {
             spoil.apply(&mut bytes);
         }
-        if let Ok(Greeting::Refs(refs, _)) = read_greeting(bytes.as_slice(), SERVICE, MOST_REFS) {
-            prop_assert!(refs.branches.len() + refs.other_refs <= MOST_REFS);
+        if let Ok(Greeting::Refs(refs, _)) = read_greeting(bytes.as_slice(), SERVICE, MAX_REFS) {
+            prop_assert!(refs.branches.len() + refs.other_refs <= MAX_REFS);
         }
         for format in [ObjectFormat::Sha1, ObjectFormat::Sha256] {
-            if let Ok(refs) = read_ls_refs(bytes.as_slice(), format, MOST_REFS) {
-                prop_assert!(refs.branches.len() + refs.other_refs <= MOST_REFS);
+            if let Ok(refs) = read_ls_refs(bytes.as_slice(), format, MAX_REFS) {
+                prop_assert!(refs.branches.len() + refs.other_refs <= MAX_REFS);
             }
         }
         for side_band in [false, true] {
@@ -153,7 +153,7 @@ proptest! {
     fn no_bytes_at_all_make_sense_by_chance(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let (report, _) = read_report(bytes.as_slice(), true);
         prop_assert!(!matches!(report.verdict(MAIN), Verdict::Accepted));
-        prop_assert!(read_greeting(bytes.as_slice(), SERVICE, MOST_REFS).is_err());
+        prop_assert!(read_greeting(bytes.as_slice(), SERVICE, MAX_REFS).is_err());
     }
 }
 

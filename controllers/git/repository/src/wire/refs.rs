@@ -134,7 +134,7 @@ pub(crate) fn read_ls_refs<R: Read>(
 fn read_capabilities<R: Read>(packets: &mut PacketReader<R>) -> Result<Capabilities, RefsError> {
     let mut words = Vec::new();
     while let Some(line) = next_line(packets)? {
-        if words.len() >= MOST_CAPABILITIES {
+        if words.len() >= MAX_CAPABILITIES {
             return Err(RefsError::TooMany);
         }
         words.push(String::from_utf8_lossy(&line).into_owned());
@@ -143,7 +143,7 @@ fn read_capabilities<R: Read>(packets: &mut PacketReader<R>) -> Result<Capabilit
 }
 
 /// The most lines of a protocol 2 greeting; real servers send fewer than twenty.
-const MOST_CAPABILITIES: usize = 1_000;
+const MAX_CAPABILITIES: usize = 1_000;
 
 fn read_refs<R: Read>(
     packets: &mut PacketReader<R>,

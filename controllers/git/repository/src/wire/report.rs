@@ -7,7 +7,7 @@ use super::packet::{self, Packet, PacketError, PacketReader};
 /// The most bytes of the report itself.
 const LONGEST_REPORT: usize = 64 * 1024;
 /// The maximum number of bytes kept from side-band messages. The rest is discarded.
-const LONGEST_WORDS: usize = 8 * 1024;
+const MAX_MESSAGE_BYTES: usize = 8 * 1024;
 
 /// The answer to a push, complete or not.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -110,8 +110,8 @@ fn demultiplex<R: Read>(
 }
 
 fn keep(words: &mut Vec<u8>, content: &[u8]) {
-    let room = LONGEST_WORDS.saturating_sub(words.len());
-    words.extend_from_slice(&content[..content.len().min(room)]);
+    let remaining = MAX_MESSAGE_BYTES.saturating_sub(words.len());
+    words.extend_from_slice(&content[..content.len().min(remaining)]);
 }
 
 fn read_lines<R: Read>(
@@ -279,7 +279,7 @@ mod tests {
             packet::write_data(&mut bytes, &[&b"\x02"[..], &[b'x'; 1000]].concat());
         }
         let (report, _) = read_report(bytes.as_slice(), true);
-        assert_eq!(report.words.len(), LONGEST_WORDS);
+        assert_eq!(report.words.len(), MAX_MESSAGE_BYTES);
 
         let endless = lines(&["option x"; 10]).repeat(1000);
         assert!(read_report(endless.as_slice(), false).1.is_some());

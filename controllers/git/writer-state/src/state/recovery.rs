@@ -66,20 +66,20 @@ impl Version {
 
 impl Recovery {
     pub(super) fn begin(&mut self, now: Now, waiting: Vec<RecoveredDelivery>, sent: Vec<Sent>) {
-        self.doubt(sent);
+        self.set_unconfirmed(sent);
         self.is_unresolved = !self.sent.is_empty();
         self.waiting = waiting;
         self.since = now.wall;
         self.until = now.monotonic.saturating_add(TIMEOUT);
     }
 
-    fn doubt(&mut self, sent: Vec<Sent>) {
-        let doubt = |sent: &Sent| Unanswered {
+    fn set_unconfirmed(&mut self, sent: Vec<Sent>) {
+        let to_unanswered = |sent: &Sent| Unanswered {
             commit: sent.commit.clone(),
             on: sent.on.clone(),
             through: None,
         };
-        self.doubtful = sent.iter().map(doubt).collect();
+        self.doubtful = sent.iter().map(to_unanswered).collect();
         self.sent = sent;
     }
 
@@ -90,7 +90,7 @@ impl Recovery {
 
     /// Our push was accepted, so earlier pushes based on another tip can no longer land.
     pub(super) fn nothing_lands_any_more(&mut self) {
-        self.doubt(Vec::new());
+        self.set_unconfirmed(Vec::new());
     }
 
     /// Returns the pushes that contain a write. Writes for which these differ must not share a commit.
@@ -224,7 +224,7 @@ impl BranchState {
                 may_land.push(sent);
             }
         }
-        self.recovery.doubt(may_land);
+        self.recovery.set_unconfirmed(may_land);
         self.recovery.is_unresolved = false;
         self.drop_landed(&published);
         for write in std::mem::take(&mut self.recovery.waiting) {

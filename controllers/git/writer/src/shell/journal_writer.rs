@@ -22,18 +22,18 @@ const FLUSH_INTERVAL: Millis = 5_000;
 /// Time limit for the last flush, in milliseconds. Nothing is watched meanwhile.
 const CLOSE_TIMEOUT: Millis = 3_000;
 /// Capacity of the queue of push records. The single Git job waits for each one.
-const NOTES: usize = 4;
+const PUSH_QUEUE_CAPACITY: usize = 4;
 
 /// Events that are handled together, and their waiting senders.
 #[derive(Default)]
 pub(super) struct Batch {
     pub(super) events: Vec<Event>,
-    /// The folder that the target of each delivery has, in their order.
+    /// The target folder of each delivery, in order.
     pub(super) folders: Vec<Option<FolderPath>>,
     /// Signalled once the state machine has the events.
-    pub(super) taken: Vec<oneshot::Sender<()>>,
+    pub(super) acks: Vec<oneshot::Sender<()>>,
     /// Inbox permits, released at the same time.
-    pub(super) room: Vec<OwnedSemaphorePermit>,
+    pub(super) capacity: Vec<OwnedSemaphorePermit>,
 }
 
 impl From<Event> for Batch {
@@ -63,19 +63,19 @@ fn saves(events: &[Event]) -> impl Iterator<Item = Entry<'_>> {
 }
 
 /// A push that the Git job waits to have journaled before sending it.
-struct Note {
+struct PendingPush {
     sent: Sent,
-    noted: oneshot::Sender<()>,
+    done: oneshot::Sender<()>,
 }
 
 /// A journal and its recovered state.
-pub(super) type Read = (Journal, Recovered);
+pub(super) type Recovery = (Journal, Recovered);
 /// A journal and the result of its flush.
 type Flushed = (Journal, Result<(), JournalError>);
 
 /// Owns the journal between flush jobs.
 pub(super) struct JournalWriter {
-    /// `None` where no journal is kept.
+    /// `None` if the journal is disabled.
     log: Option<Log>,
     /// `None` also while a job has it.
     journal: Option<Journal>,
@@ -88,8 +88,8 @@ pub(super) struct JournalWriter {
     /// Monotonic time of the next flush.
     flush_at: Millis,
     next: DeliveryNumber,
-    notes: mpsc::Receiver<Note>,
-    note_sender: mpsc::Sender<Note>,
+    pushes: mpsc::Receiver<PendingPush>,
+    push_sender: mpsc::Sender<PendingPush>,
     state: JournalState,
     sensitivity: Sensitivity,
     /// Timeout of one job, in milliseconds.
@@ -105,7 +105,7 @@ struct Waiting {
     batch: Batch,
     /// How many changes of the batch the job stores.
     storable: u64,
-    note: Option<Note>,
+    push: Option<PendingPush>,
 }
 
 impl JournalWriter {
@@ -117,7 +117,7 @@ impl JournalWriter {
         clock: Arc<dyn Clock>,
         metrics: BranchMetrics,
     ) -> Self {
-        let (note_sender, notes) = mpsc::channel(NOTES);
+        let (push_sender, pushes) = mpsc::channel(PUSH_QUEUE_CAPACITY);
         Self {
             log: journal.as_ref().map(|journal| journal.log().clone()),
             journal,
@@ -127,8 +127,8 @@ impl JournalWriter {
             deadline: 0,
             flush_at: 0,
             next: DeliveryNumber(1),
-            notes,
-            note_sender,
+            pushes,
+            push_sender,
             state: JournalState::Off,
             sensitivity,
             timeout,
@@ -139,7 +139,7 @@ impl JournalWriter {
     }
 
     /// Starts recovery of the previous writer's journal.
-    pub(super) fn read(&mut self) -> Option<JoinHandle<Read>> {
+    pub(super) fn start_recovery(&mut self) -> Option<JoinHandle<Recovery>> {
         let mut journal = self.journal.take()?;
         Some(tokio::task::spawn_blocking(move || {
             let recovered = journal.recover();
@@ -154,15 +154,15 @@ impl JournalWriter {
         self.state = JournalState::Unread { since };
     }
 
-    pub(super) fn silent_at(&self) -> Millis {
+    pub(super) fn timeout_at(&self) -> Millis {
         let now = self.clock.now().monotonic;
         now.saturating_add(self.timeout)
     }
 
     /// Converts the recovered state into an event for the state machine.
-    pub(super) async fn take_read(
+    pub(super) async fn finish_recovery(
         &mut self,
-        read: Result<Read, tokio::task::JoinError>,
+        read: Result<Recovery, tokio::task::JoinError>,
     ) -> Option<Event> {
         let (journal, mut recovered) = joined(read).await;
         for recovered in &mut recovered.deliveries {
@@ -191,10 +191,10 @@ impl JournalWriter {
 
     /// Returns the ledger for the Git job's pushes; `None` without a journal.
     pub(super) fn ledger(&self) -> Option<Box<dyn Ledger>> {
-        let notes = JournalLedger(self.note_sender.clone());
+        let pushes = JournalLedger(self.push_sender.clone());
         self.log
             .is_some()
-            .then(|| Box::new(notes) as Box<dyn Ledger>)
+            .then(|| Box::new(pushes) as Box<dyn Ledger>)
     }
 
     /// Returns `Healthy` only if the store has confirmed every acknowledged change that is not settled.
@@ -234,10 +234,10 @@ impl JournalWriter {
                 (self.job, self.journal) = (None, Some(journal));
                 return self.finish(result);
             }
-            Some(note) = self.notes.recv(), if !is_busy => {
-                self.record(Entry::Sent(&note.sent));
+            Some(push) = self.pushes.recv(), if !is_busy => {
+                self.record(Entry::Sent(&push.sent));
                 self.flush_at = 0;
-                self.waiting.note = Some(note);
+                self.waiting.push = Some(push);
                 return self.flush_or_release().unwrap_or_default();
             }
             () = std::future::ready(()), if is_due => {}
@@ -298,7 +298,7 @@ impl JournalWriter {
         let Some(mut journal) = self.journal.take() else {
             return;
         };
-        self.deadline = self.silent_at();
+        self.deadline = self.timeout_at();
         self.flush_at = self.clock.now().monotonic.saturating_add(FLUSH_INTERVAL);
         self.job = Some(tokio::task::spawn_blocking(move || {
             let result = journal.flush();
@@ -342,9 +342,9 @@ impl JournalWriter {
         let Waiting {
             batch,
             storable,
-            note,
+            push,
         } = std::mem::take(&mut self.waiting);
-        note.into_iter().for_each(Note::answer);
+        push.into_iter().for_each(PendingPush::acknowledge);
         let kept = if is_stored { storable } else { 0 };
         self.metrics
             .note_journalled(kept, batch.folders.len() as u64 - kept);
@@ -371,25 +371,25 @@ fn changes(batch: &Batch) -> impl Iterator<Item = Entry<'_>> {
         })
 }
 
-impl Note {
-    fn answer(self) {
-        // A job that was cut off does not wait any more.
-        let _gone = self.noted.send(());
+impl PendingPush {
+    fn acknowledge(self) {
+        // An abandoned job is no longer waiting.
+        let _gone = self.done.send(());
     }
 }
 
 /// The Git job's interface to the journal writer.
-struct JournalLedger(mpsc::Sender<Note>);
+struct JournalLedger(mpsc::Sender<PendingPush>);
 
 impl Ledger for JournalLedger {
     fn note(&self, sent: &Sent) -> Result<(), LedgerClosed> {
-        let (noted, answer) = oneshot::channel();
-        let note = Note {
+        let (done, receiver) = oneshot::channel();
+        let push = PendingPush {
             sent: sent.clone(),
-            noted,
+            done,
         };
-        self.0.blocking_send(note).map_err(|_| LedgerClosed)?;
-        answer.blocking_recv().map_err(|_| LedgerClosed)
+        self.0.blocking_send(push).map_err(|_| LedgerClosed)?;
+        receiver.blocking_recv().map_err(|_| LedgerClosed)
     }
 }
 

@@ -72,8 +72,8 @@ pub struct BranchActor {
     /// Messages received from the inbox and not handled yet.
     waiting: VecDeque<Envelope>,
     /// The final event, handled once the queue is empty. No new messages are accepted after it is set.
-    last: Option<Event>,
-    takes_in: bool,
+    final_event: Option<Event>,
+    is_accepting: bool,
     journal_writer: JournalWriter,
     intake: watch::Sender<IntakeState>,
     publisher: Publisher<BranchView>,
@@ -84,9 +84,9 @@ pub struct BranchActor {
     recorder: Option<(Recorder, String)>,
     host_limiter: HostPermits,
     /// A pending permit request.
-    coming: Option<Incoming>,
+    permit_request: Option<PermitRequest>,
     /// Granted permits, until a job takes them.
-    leave: Option<JobPermits>,
+    permits: Option<JobPermits>,
     job: Option<Job>,
     /// A cycle was requested but cannot be started.
     cannot_start: bool,
@@ -95,11 +95,11 @@ pub struct BranchActor {
 
 /// The permits that a Git job needs: one for the host and one for a thread.
 type JobPermits = (Permit, Option<SemaphorePermit<'static>>);
-type Incoming = Pin<Box<dyn Future<Output = JobPermits> + Send>>;
+type PermitRequest = Pin<Box<dyn Future<Output = JobPermits> + Send>>;
 
-/// A Git job that runs.
-type Job = Pin<Box<dyn Future<Output = JobEnd> + Send>>;
-type JobEnd = Result<(GitContext, CycleOutcome), JoinError>;
+/// A running Git job.
+type Job = Pin<Box<dyn Future<Output = JobResult> + Send>>;
+type JobResult = Result<(GitContext, CycleOutcome), JoinError>;
 
 /// The branch writer's connections to the rest of the process.
 pub struct Dependencies {
@@ -128,10 +128,10 @@ impl BranchActor {
         settings: Settings,
         committer: model::Signature,
         git_context: GitContext,
-        around: Dependencies,
+        dependencies: Dependencies,
     ) -> (Self, BranchHandle, Reader<BranchView>) {
         let name = identity.key.to_string();
-        if let Some(recorder) = &around.recorder {
+        if let Some(recorder) = &dependencies.recorder {
             recorder.append(&Line::Started {
                 identity: identity.clone(),
                 settings: settings.clone(),
@@ -139,14 +139,14 @@ impl BranchActor {
             });
         }
         let journal_writer = JournalWriter::new(
-            around.journal,
-            around.sensitivity,
-            around.disk_timeout,
+            dependencies.journal,
+            dependencies.sensitivity,
+            dependencies.disk_timeout,
             identity.key.clone(),
-            Arc::clone(&around.clock),
-            around.metrics.clone(),
+            Arc::clone(&dependencies.clock),
+            dependencies.metrics.clone(),
         );
-        let host_limiter = around.host_limiter.at_host_of(&identity.repository);
+        let host_limiter = dependencies.host_limiter.at_host_of(&identity.repository);
         let state = BranchState::new(identity, settings, committer);
         let (sender, inbox) = mpsc::channel(PAYLOAD_CAPACITY + LIFECYCLE_CAPACITY);
         let (intake, intake_reader) = watch::channel(IntakeState::Open);
@@ -155,10 +155,10 @@ impl BranchActor {
         let saves = Publisher::new(SaveStatuses::new());
         let handle = BranchHandle {
             inbox: sender,
-            room: Arc::new(Semaphore::new(PAYLOAD_CAPACITY)),
+            capacity: Arc::new(Semaphore::new(PAYLOAD_CAPACITY)),
             intake: intake_reader,
             saves: saves.reader(),
-            clock: Arc::clone(&around.clock),
+            clock: Arc::clone(&dependencies.clock),
         };
         let actor = Self {
             state,
@@ -166,22 +166,22 @@ impl BranchActor {
             next_remote: None,
             inbox,
             waiting: VecDeque::new(),
-            last: None,
-            takes_in: true,
+            final_event: None,
+            is_accepting: true,
             journal_writer,
             intake,
             publisher,
             saves,
-            clock: around.clock,
-            occurrences: around.occurrences,
-            metrics: around.metrics,
-            recorder: around.recorder.map(|recorder| (recorder, name)),
+            clock: dependencies.clock,
+            occurrences: dependencies.occurrences,
+            metrics: dependencies.metrics,
+            recorder: dependencies.recorder.map(|recorder| (recorder, name)),
             host_limiter,
-            coming: None,
-            leave: None,
+            permit_request: None,
+            permits: None,
             job: None,
             cannot_start: false,
-            spare: around.spare,
+            spare: dependencies.spare,
         };
         (actor, handle, reader)
     }
@@ -189,31 +189,31 @@ impl BranchActor {
     /// Runs until the machine has stopped. Cancelling the token asks it to publish what it has and stop.
     /// Returns how many writes could not be published.
     pub async fn run(mut self, shutdown: CancellationToken) -> usize {
-        let mut asked = false;
+        let mut is_stopping = false;
         let Some(first) = self.recover(&shutdown).await else {
             return 0;
         };
         let mut ended = self.feed(first);
         while ended.is_none() {
             let batch = tokio::select! { biased;
-                () = shutdown.cancelled(), if !asked => {
-                    asked = true;
-                    self.wind_down(Event::ShutDown);
+                () = shutdown.cancelled(), if !is_stopping => {
+                    is_stopping = true;
+                    self.close_inbox(Event::ShutDown);
                     Batch::default()
                 }
                 () = std::future::ready(()), if self.cannot_start => {
                     self.cannot_start = false;
                     Event::CycleLost.into()
                 }
-                leave = join(&mut self.coming), if self.coming.is_some() => {
-                    self.coming = None;
-                    self.leave = Some(leave);
+                permits = join(&mut self.permit_request), if self.permit_request.is_some() => {
+                    self.permit_request = None;
+                    self.permits = Some(permits);
                     Event::PermitGranted.into()
                 }
-                outcome = join(&mut self.job), if self.job.is_some() => self.take_back(outcome).into(),
+                outcome = join(&mut self.job), if self.job.is_some() => self.finish_job(outcome).into(),
                 batch = self.journal_writer.next(self.clock.as_ref()) => batch,
                 () = std::future::ready(()), if self.can_take_waiting() => self.take_waiting(),
-                envelope = self.inbox.recv(), if self.takes_in && !self.journal_writer.is_busy() => {
+                envelope = self.inbox.recv(), if self.is_accepting && !self.journal_writer.is_busy() => {
                     self.receive(envelope);
                     Batch::default()
                 }
@@ -226,14 +226,14 @@ impl BranchActor {
             }
             // First, so that no checkpoint passes a deletion that the view does not show yet.
             self.publish();
-            for taken in batch.taken {
+            for ack in batch.acks {
                 // The sender may have stopped waiting.
-                let _gone = taken.send(());
+                let _gone = ack.send(());
             }
         }
         // Cancel a pending permit request, so that another branch gets the permit.
-        self.coming = None;
-        self.leave = None;
+        self.permit_request = None;
+        self.permits = None;
         self.journal_writer.close(self.clock.as_ref()).await;
         ended.unwrap_or_default()
     }
@@ -242,22 +242,22 @@ impl BranchActor {
     /// content is older than incoming changes. A slow disk is reported, messages are queued meanwhile, and shutdown
     /// does not wait for it.
     async fn recover(&mut self, shutdown: &CancellationToken) -> Option<Event> {
-        let Some(mut reading) = self.journal_writer.read() else {
+        let Some(mut reading) = self.journal_writer.start_recovery() else {
             return Some(Event::Deadline);
         };
-        let silent_at = Some(self.journal_writer.silent_at());
-        let mut is_told = false;
+        let timeout_at = Some(self.journal_writer.timeout_at());
+        let mut is_reported = false;
         let clock = Arc::clone(&self.clock);
         let read = loop {
             tokio::select! { biased;
                 read = &mut reading => break read,
-                () = shutdown.cancelled(), if is_told => return None,
-                () = sleep_until(silent_at, clock.as_ref()), if !is_told => {
-                    is_told = true;
+                () = shutdown.cancelled(), if is_reported => return None,
+                () = sleep_until(timeout_at, clock.as_ref()), if !is_reported => {
+                    is_reported = true;
                     self.journal_writer.report_unread();
                     self.publish();
                 }
-                envelope = self.inbox.recv(), if self.takes_in => self.receive(envelope),
+                envelope = self.inbox.recv(), if self.is_accepting => self.receive(envelope),
             }
         };
         if let Ok((journal, recovered)) = &read
@@ -269,26 +269,26 @@ impl BranchActor {
                 cause: loss.clone(),
             });
         }
-        let recovered = self.journal_writer.take_read(read).await;
+        let recovered = self.journal_writer.finish_recovery(read).await;
         Some(recovered.unwrap_or(Event::Deadline))
     }
 
-    /// Stops accepting messages. Queued ones are handled first, then `last`.
-    fn wind_down(&mut self, last: Event) {
+    /// Stops accepting messages. Queued ones are handled first, then `final_event`.
+    fn close_inbox(&mut self, final_event: Event) {
         self.inbox.close();
-        self.takes_in = false;
+        self.is_accepting = false;
         while let Ok(envelope) = self.inbox.try_recv() {
             self.waiting.push_back(envelope);
         }
         // Shutdown does not wait for a retiring branch.
-        self.last = Some(last);
+        self.final_event = Some(final_event);
     }
 
     /// Queues the inbox's messages in order.
     fn receive(&mut self, envelope: Option<Envelope>) {
         let Some(envelope) = envelope else {
             // All handles were dropped, so no more messages will come.
-            return self.wind_down(Event::ShutDown);
+            return self.close_inbox(Event::ShutDown);
         };
         self.waiting.push_back(envelope);
         while let Ok(envelope) = self.inbox.try_recv() {
@@ -297,7 +297,7 @@ impl BranchActor {
     }
 
     fn can_take_waiting(&self) -> bool {
-        !self.journal_writer.is_busy() && (!self.waiting.is_empty() || self.last.is_some())
+        !self.journal_writer.is_busy() && (!self.waiting.is_empty() || self.final_event.is_some())
     }
 
     /// Takes queued messages, up to one journal batch. Returns those that need no disk write.
@@ -306,14 +306,14 @@ impl BranchActor {
         while let Some(envelope) = self.waiting.pop_front() {
             // A target's folder must be known before a change for it is journaled.
             let is_settings = matches!(
-                envelope.letter,
+                envelope.item,
                 InboxItem::Message(BranchMessage::ConfigureTarget(_))
             );
             if is_settings && batch.has_deliveries() {
                 self.waiting.push_front(envelope);
                 break;
             }
-            self.put(envelope, &mut batch);
+            self.add_to_batch(envelope, &mut batch);
             if is_settings {
                 break;
             }
@@ -325,14 +325,14 @@ impl BranchActor {
         };
         let mut ready = ready.unwrap_or_default();
         if self.waiting.is_empty() && !self.journal_writer.is_busy() {
-            ready.events.extend(self.last.take());
+            ready.events.extend(self.final_event.take());
         }
         ready
     }
 
-    fn put(&mut self, envelope: Envelope, batch: &mut Batch) {
+    fn add_to_batch(&mut self, envelope: Envelope, batch: &mut Batch) {
         let arrived = envelope.arrived;
-        let message = match envelope.letter {
+        let message = match envelope.item {
             InboxItem::Delivery(delivery) => {
                 let folder = self.state.folder_of(&delivery.target);
                 batch.folders.push(folder);
@@ -359,11 +359,11 @@ impl BranchActor {
                 ..
             }
         ) {
-            return self.wind_down(event);
+            return self.close_inbox(event);
         }
         batch.events.push(event);
-        batch.taken.extend(envelope.taken);
-        batch.room.extend(envelope.room);
+        batch.acks.extend(envelope.ack);
+        batch.capacity.extend(envelope.capacity);
     }
 
     fn feed(&mut self, event: Event) -> Option<usize> {
@@ -411,7 +411,7 @@ impl BranchActor {
 
     fn request_permit(&mut self) {
         let permit = self.host_limiter.clone().wait();
-        self.coming = Some(Box::pin(async move {
+        self.permit_request = Some(Box::pin(async move {
             let permit = permit.await;
             // The semaphore is never closed; the job would also run without a permit.
             (permit, GIT_JOBS.acquire().await.ok())
@@ -419,9 +419,9 @@ impl BranchActor {
     }
 
     fn start(&mut self, request: CycleRequest) {
-        let leave = self.leave.take();
+        let permits = self.permits.take();
         let git_context = self.git_context.take().or_else(|| (self.spare)());
-        let (Some(mut git_context), Some((permit, thread))) = (git_context, leave) else {
+        let (Some(mut git_context), Some((permit, thread))) = (git_context, permits) else {
             self.cannot_start = true;
             return;
         };
@@ -440,8 +440,8 @@ impl BranchActor {
                 request.publish && !(request.drafts.is_empty() && request.pending.is_empty());
             let (drafts, pending) = (request.drafts.clone(), request.pending.clone());
             let saves = request.saves.iter();
-            let worded = saves.filter(|save| save.accepted.save.message.is_some());
-            let worded_by_save: Vec<_> = worded.map(|save| save.write).collect();
+            let with_message = saves.filter(|save| save.accepted.save.message.is_some());
+            let has_save_message: Vec<_> = with_message.map(|save| save.write).collect();
             let outcome = git_context.run(request);
             metrics.note_cycle(&outcome, may_push, started.elapsed());
             for replay in &outcome.replayed {
@@ -451,7 +451,11 @@ impl BranchActor {
             }
             for decided in &outcome.drafts {
                 if let Some(draft) = drafts.iter().find(|draft| draft.id == decided.id) {
-                    metrics.note_draft(draft, &decided.result, worded_by_save.contains(&draft.id));
+                    metrics.note_draft(
+                        draft,
+                        &decided.result,
+                        has_save_message.contains(&draft.id),
+                    );
                 }
             }
             (git_context, outcome)
@@ -460,7 +464,7 @@ impl BranchActor {
         self.job = Some(Box::pin(permit.during(work)));
     }
 
-    fn take_back(&mut self, outcome: JobEnd) -> Event {
+    fn finish_job(&mut self, outcome: JobResult) -> Event {
         self.job = None;
         match outcome {
             Ok((git_context, outcome)) => {

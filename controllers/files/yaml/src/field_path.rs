@@ -15,9 +15,9 @@ pub struct FieldPath(Vec<Step>);
 /// One segment of a path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Step {
-    /// Into the value of a key.
+    /// A mapping key.
     Key(String),
-    /// Into an item of a list, counted from 0.
+    /// A list index.
     Item(usize),
 }
 
@@ -117,13 +117,13 @@ impl FieldLines {
     /// Returns the line of a field, from 1. A missing field gets the line of its nearest ancestor.
     pub fn line_of(&self, document: usize, field: &FieldPath) -> Option<u32> {
         let document = self.documents.get(document)?;
-        let keys = field.steps().iter().map(Step::as_place);
+        let keys = field.steps().iter().map(Step::as_borrowed);
         let offset = offset_of(&document.root, keys).unwrap_or_else(|| document.first_byte());
         let line = self.starts.partition_point(|start| *start <= offset);
         u32::try_from(line).ok()
     }
 
-    /// Returns the first field of a document that begins in a line, counted from 1, and has that line.
+    /// Returns the first field that starts on a line (1-based), unless a duplicate key overrides it.
     pub fn field_in(&self, document: usize, line: u32) -> Option<FieldPath> {
         let index = usize::try_from(line).ok()?.checked_sub(1)?;
         let start = *self.starts.get(index)?;
@@ -135,7 +135,7 @@ impl FieldLines {
     }
 }
 
-/// Goes down to the first key that begins in these bytes.
+/// Finds the first key that starts in the byte range.
 fn descend(node: &Node, line: &Range<usize>, way: Way<'_>, found: &mut Option<FieldPath>) {
     match &node.kind {
         Kind::Mapping { entries, .. } => {
@@ -169,7 +169,7 @@ pub enum BorrowedStep<'a> {
 }
 
 impl Step {
-    fn as_place(&self) -> BorrowedStep<'_> {
+    fn as_borrowed(&self) -> BorrowedStep<'_> {
         match self {
             Self::Key(key) => BorrowedStep::Key(key),
             Self::Item(index) => BorrowedStep::Item(*index),
@@ -177,8 +177,7 @@ impl Step {
     }
 }
 
-/// Returns the byte where a field begins, or the last thing on the way to it that is written; nothing where not
-/// even the first step is.
+/// Returns the offset of a field or of its nearest ancestor; `None` if even the first segment is missing.
 pub(crate) fn offset_of<'a>(
     root: &Node,
     steps: impl Iterator<Item = BorrowedStep<'a>>,
@@ -225,7 +224,7 @@ mod tests {
     #[test]
     fn every_field_has_the_line_that_says_it() {
         let text = "# head\na: 1\nlist:\n- x # first\n-\n  name: n\n  map: {k: v,\n    l: w}\ndot.ted:\n  deep: 1\n---\na: &x\n  b: 2\nc: *x\na: 3";
-        let places = FieldLines::read(text).unwrap();
+        let field_lines = FieldLines::read(text).unwrap();
         let line = |content: &str| {
             let at = text.lines().position(|line| line.contains(content));
             Some(u32::try_from(at.unwrap() + 1).unwrap())
@@ -241,7 +240,11 @@ mod tests {
             ("dot.ted/missing/more", "dot.ted"),
             ("missing", "a: 1"),
         ] {
-            assert_eq!(places.line_of(0, &path(field)), line(content), "{field}");
+            assert_eq!(
+                field_lines.line_of(0, &path(field)),
+                line(content),
+                "{field}"
+            );
         }
         for (content, field) in [
             ("a: 1", Some("a")),
@@ -252,16 +255,19 @@ mod tests {
             ("# head", None),
             ("# first", None),
         ] {
-            let found = places.field_in(0, line(content).unwrap());
+            let found = field_lines.field_in(0, line(content).unwrap());
             let found = found.as_ref().map(ToString::to_string);
             assert_eq!(found.as_deref(), field, "{content}");
         }
         // The last of duplicate keys wins.
-        assert_eq!(places.field_in(1, line("&x").unwrap()), None);
-        assert_eq!(places.field_in(1, line("a: 3").unwrap()), Some(path("a")));
-        assert_eq!(places.line_of(1, &path("a")), line("a: 3"));
-        assert_eq!(places.line_of(1, &path("c/b")), line("c: *x"));
-        assert_eq!(places.line_of(2, &path("a")), None);
+        assert_eq!(field_lines.field_in(1, line("&x").unwrap()), None);
+        assert_eq!(
+            field_lines.field_in(1, line("a: 3").unwrap()),
+            Some(path("a"))
+        );
+        assert_eq!(field_lines.line_of(1, &path("a")), line("a: 3"));
+        assert_eq!(field_lines.line_of(1, &path("c/b")), line("c: *x"));
+        assert_eq!(field_lines.line_of(2, &path("a")), None);
     }
 
     #[test]

@@ -7,8 +7,8 @@ use super::event::Style;
 use super::text::{Prepared, line_end};
 use super::tree::{Document, Kind, Node};
 
-/// Returns the text with such a scalar written so that lines may follow; `None` where it ends otherwise.
-pub(crate) fn settle(prepared: &Prepared<'_>, last: &Document) -> Option<String> {
+/// Switches a final block scalar to strip chomping. Returns `None` if there is none that needs it.
+pub(crate) fn strip_final_block(prepared: &Prepared<'_>, last: &Document) -> Option<String> {
     if !prepared.padded {
         return None;
     }
@@ -16,14 +16,14 @@ pub(crate) fn settle(prepared: &Prepared<'_>, last: &Document) -> Option<String>
     let scalar = last_block(&last.root)?;
     let header = &body[scalar.start..line_end(body, scalar.start)];
     let length = header.find(|c: char| !"|>+-0123456789".contains(c));
-    let (signs, rest) = header.split_at(length.unwrap_or(header.len()));
-    if signs.contains('-') {
+    let (indicators, rest) = header.split_at(length.unwrap_or(header.len()));
+    if indicators.contains('-') {
         return None;
     }
-    let stripping = format!("{}-{rest}", signs.replace('+', ""));
-    let mut settled = body.to_owned();
-    settled.replace_range(scalar.start..scalar.start + header.len(), &stripping);
-    Some(prepared.mark(settled))
+    let stripping = format!("{}-{rest}", indicators.replace('+', ""));
+    let mut stripped = body.to_owned();
+    stripped.replace_range(scalar.start..scalar.start + header.len(), &stripping);
+    Some(prepared.mark(stripped))
 }
 
 /// Returns the block scalar that a node ends in.
