@@ -65,7 +65,7 @@ pub enum RemovalError {
     Refused {
         /// The object.
         name: String,
-        /// What the cluster said.
+        /// The API server's error.
         #[source]
         source: kube::Error,
     },

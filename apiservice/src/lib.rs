@@ -4,7 +4,8 @@
 //! resources served, and deliberately has no option to skip TLS verification.
 //!
 //! [`certificate`] and [`registration`] make the decisions without I/O. [`keep_certificate`] and
-//! [`keep_registration`] run the loops. [`replicas`] lists the processes behind the registration, [`stored`] is the format of the Secret, and [`names`] has the object names.
+//! [`keep_registration`] run the loops. [`replicas`] lists the processes behind the registration, [`stored`] is the
+//! format of the Secret, and [`names`] has the object names.
 
 mod availability;
 pub mod certificate;

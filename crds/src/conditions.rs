@@ -1,7 +1,7 @@
 //! Condition types and reasons.
 //!
-//! All kinds share one closed set, so a reason means the same everywhere. `docs/operations/troubleshooting.md` explains each
-//! reason, and the reference pages show the doc comments of the condition types.
+//! All kinds share one closed set, so a reason means the same everywhere. `docs/operations/troubleshooting.md` explains
+//! each reason, and the reference pages show the doc comments of the condition types.
 
 use crate::words::words;
 

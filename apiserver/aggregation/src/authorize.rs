@@ -274,9 +274,9 @@ mod tests {
         assert_eq!(decide_locally(&anonymous, &read(None)), None);
     }
 
-    struct Counting(AtomicUsize);
+    struct CountingAuthorizer(AtomicUsize);
 
-    impl AccessReview for Counting {
+    impl AccessReview for CountingAuthorizer {
         fn review<'a>(
             &'a self,
             user: &'a UserInfo,
@@ -298,8 +298,9 @@ mod tests {
 
     #[tokio::test]
     async fn access_decisions_are_cached_and_errors_are_not() {
-        let cached = CachedAccess::new(Counting(AtomicUsize::new(0)));
-        let calls = |cached: &CachedAccess<Counting>| cached.inner.0.load(Ordering::SeqCst);
+        let cached = CachedAccess::new(CountingAuthorizer(AtomicUsize::new(0)));
+        let calls =
+            |cached: &CachedAccess<CountingAuthorizer>| cached.inner.0.load(Ordering::SeqCst);
         assert!(
             cached
                 .review(&user("flaky", &[]), &read(None))

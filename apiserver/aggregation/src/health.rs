@@ -87,26 +87,26 @@ mod tests {
     #[test]
     fn health_prints_ok_or_lists_its_checks_when_verbose_or_failing() {
         let checks = [Check::new("a", true, ""), Check::new("b", false, "not yet")];
-        let said = |one, query, checks: &[Check]| {
+        let probe = |one, query, checks: &[Check]| {
             let response = render("/readyz", one, query, checks);
             let body = String::from_utf8(response.body().to_vec()).unwrap();
             (response.status().as_u16(), body)
         };
-        assert_eq!(said(None, "", &checks[..1]), (200, "ok".to_owned()));
+        assert_eq!(probe(None, "", &checks[..1]), (200, "ok".to_owned()));
         assert_eq!(
-            said(None, "verbose", &checks[..1]),
+            probe(None, "verbose", &checks[..1]),
             (200, "[+]a ok\nreadyz check passed\n".to_owned())
         );
         assert_eq!(
-            said(None, "", &checks),
+            probe(None, "", &checks),
             (
                 500,
                 "[+]a ok\n[-]b failed: not yet\nreadyz check failed\n".to_owned()
             )
         );
-        assert_eq!(said(None, "exclude=b", &checks), (200, "ok".to_owned()));
-        assert_eq!(said(Some("a"), "", &checks), (200, "ok".to_owned()));
-        assert_eq!(said(Some("b"), "", &checks), (500, "not yet\n".to_owned()));
-        assert_eq!(said(Some("c"), "", &checks).0, 404);
+        assert_eq!(probe(None, "exclude=b", &checks), (200, "ok".to_owned()));
+        assert_eq!(probe(Some("a"), "", &checks), (200, "ok".to_owned()));
+        assert_eq!(probe(Some("b"), "", &checks), (500, "not yet\n".to_owned()));
+        assert_eq!(probe(Some("c"), "", &checks).0, 404);
     }
 }

@@ -24,7 +24,7 @@ use crate::status::Status;
 /// The time between two bookmarks.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a watch without `timeoutSeconds` lasts, and the longest that can be asked for.
-const LONGEST: Duration = Duration::from_secs(60 * 60);
+const MAX_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// Marks the bookmark behind the last initial event.
 const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 
@@ -87,7 +87,7 @@ impl Watch {
             initial,
             owes_initial_bookmark: options.bookmarks && options.initial_events == Some(true),
             position,
-            deadline: now + options.timeout.unwrap_or(LONGEST).min(LONGEST),
+            deadline: now + options.timeout.unwrap_or(MAX_TIMEOUT).min(MAX_TIMEOUT),
             next_bookmark: now + BOOKMARK_INTERVAL,
             has_sent_columns: false,
             has_ended: false,

@@ -1,7 +1,7 @@
 //! Passes requests from a standby to the leader.
 //!
-//! The replicas of a TLS server serve the same certificate, and each proves to the other that it has its key: the caller
-//! accepts no other server certificate, and presents the same one as its client certificate.
+//! The replicas of a TLS server serve the same certificate, and each proves to the other that it has its key: the
+//! caller accepts no other server certificate, and presents the same one as its client certificate.
 
 use std::error::Error;
 use std::io;

@@ -31,8 +31,9 @@ const GET: &str = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
 const HALF_A_HEAD: &str = "GET / HTTP/1.1\r\nHo";
 const HALF_A_BODY: &str = "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\nhalf";
 
-/// A server that reads the body and answers `done`. `/slow` waits for `release` before its response, and `/watch` in it.
-struct Running {
+/// A server that reads the body and answers `done`. `/slow` waits for `release` before its response, and `/watch` in
+/// it.
+struct TestServer {
     address: SocketAddr,
     slow_requests: Arc<Semaphore>,
     release: CancellationToken,
@@ -40,9 +41,9 @@ struct Running {
     task: JoinSet<()>,
 }
 
-async fn start(limits: Limits, certificate: Option<Arc<ServingCertificate>>) -> Running {
+async fn start(limits: Limits, certificate: Option<Arc<ServingCertificate>>) -> TestServer {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut running = Running {
+    let mut running = TestServer {
         address: listener.local_addr().unwrap(),
         slow_requests: Arc::new(Semaphore::new(0)),
         release: CancellationToken::new(),
@@ -72,7 +73,7 @@ async fn start(limits: Limits, certificate: Option<Arc<ServingCertificate>>) -> 
     running
 }
 
-impl Running {
+impl TestServer {
     async fn send(&self, text: &str) -> TcpStream {
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         stream.write_all(text.as_bytes()).await.unwrap();

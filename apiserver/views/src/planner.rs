@@ -1,4 +1,4 @@
-//! The interface to the planner, for target data that is not on the status store.
+//! The interface to the planner, for target data that is not in the status store.
 
 use std::sync::Arc;
 

@@ -41,7 +41,7 @@ pub struct Views {
 }
 
 impl Views {
-    /// Waits until the views show what is on the status store now. Once the projector has ended they stay as they are.
+    /// Waits until the views reflect the current status store. After the projector has ended they no longer change.
     pub(crate) async fn refresh(&self) {
         let (reader, projected) = oneshot::channel();
         if self.readers.send(reader).await.is_ok() {
@@ -67,7 +67,7 @@ impl Views {
     }
 }
 
-/// Publishes the views of the status store.
+/// Projects the status store into view objects.
 pub struct Projector {
     directory: DirectoryReader,
     views: Views,

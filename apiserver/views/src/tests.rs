@@ -1,4 +1,4 @@
-//! The kinds, over a status store and a planner whose answers are fixed.
+//! The view resources, backed by a status store and a fake planner.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ use crate::{Planner, Projector, Views};
 
 /// Has the targets `a`, `down` and `z`; the cluster of `down` does not answer.
 #[derive(Default)]
-struct Fixed {
+struct FakePlanner {
     objects: Mutex<Vec<String>>,
     planned: Mutex<Vec<String>>,
 }
@@ -36,7 +36,7 @@ fn config_maps() -> TypeId {
     TypeId::new("", "configmaps")
 }
 
-impl Planner for Fixed {
+impl Planner for FakePlanner {
     fn targets(&self) -> Vec<TargetKey> {
         let key = |name| TargetKey {
             namespace: Namespace::new("team").unwrap(),
@@ -100,8 +100,8 @@ impl Planner for Fixed {
     fn expire(&self) {}
 }
 
-fn previews_of(objects: &[&str]) -> (Arc<Fixed>, Views, PlacementPreviews) {
-    let planner = Arc::new(Fixed::default());
+fn previews_of(objects: &[&str]) -> (Arc<FakePlanner>, Views, PlacementPreviews) {
+    let planner = Arc::new(FakePlanner::default());
     *planner.objects.lock().unwrap() = objects.iter().map(|name| (*name).to_owned()).collect();
     let directory = DirectoryWriter::new().reader();
     let (_, views) = Projector::new(directory, planner.clone(), Timestamp::now);
@@ -260,9 +260,10 @@ fn directory_of(writer: &Publisher<BranchView>) -> Directory {
 #[tokio::test]
 async fn the_status_store_is_projected_only_on_demand() {
     let (directory, writer) = (DirectoryWriter::new(), Publisher::new(view(0)));
-    let (projector, views) = Projector::new(directory.reader(), Arc::new(Fixed::default()), || {
-        Timestamp::UNIX_EPOCH
-    });
+    let (projector, views) =
+        Projector::new(directory.reader(), Arc::new(FakePlanner::default()), || {
+            Timestamp::UNIX_EPOCH
+        });
     let read = async || {
         views.refresh().await;
         views.branch_statuses.now()
@@ -286,7 +287,7 @@ async fn the_status_store_is_projected_only_on_demand() {
 #[tokio::test]
 async fn an_open_watch_receives_changes_without_further_requests() {
     let (directory, writer) = (DirectoryWriter::new(), Publisher::new(view(0)));
-    let planner = Arc::new(Fixed::default());
+    let planner = Arc::new(FakePlanner::default());
     let (projector, views) = Projector::new(directory.reader(), planner, Timestamp::now);
     let changed = async || {
         let statuses = &views.branch_statuses;

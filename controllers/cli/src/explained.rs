@@ -85,14 +85,14 @@ impl ExplanationReport {
             .supplier
             .as_ref()
             .map(|supplier| supplier.file.as_str());
-        let told = self.differences.iter().map(|one| one.line(file));
+        let differences = self.differences.iter().map(|one| one.line(file));
         let pattern = self
             .supplier
             .iter()
             .filter(|_| self.differences.is_empty())
             .map(|supplier| format!("  cause: {}:{}", supplier.file, supplier.line));
         let fix = self.fix.iter().flat_map(FixReport::lines);
-        told.chain(pattern).chain(fix).collect()
+        differences.chain(pattern).chain(fix).collect()
     }
 }
 
@@ -109,7 +109,7 @@ impl SupplierReport {
 
 impl DifferenceReport {
     fn of(difference: &Difference) -> Self {
-        let told = |told: &ShownValue| match told {
+        let show = |shown: &ShownValue| match shown {
             ShownValue::Absent => None,
             ShownValue::Value(value) => Some(value.clone()),
             ShownValue::Withheld => Some(Value::from(WITHHELD)),
@@ -118,13 +118,13 @@ impl DifferenceReport {
             field: difference.field.clone(),
             file: difference.path.as_ref().map(ToString::to_string),
             line: difference.line,
-            expected: told(&difference.expected),
-            live: told(&difference.live),
+            expected: show(&difference.expected),
+            live: show(&difference.live),
         }
     }
 
     fn line(&self, file: Option<&str>) -> String {
-        let told = |value: &Option<Value>| {
+        let show = |value: &Option<Value>| {
             let text = value.as_ref().map(Value::to_string);
             text.unwrap_or_else(|| "nothing".to_owned())
         };
@@ -132,7 +132,7 @@ impl DifferenceReport {
             (Some(file), Some(line)) => format!(" ({file}:{line})"),
             _ => String::new(),
         };
-        let (expected, live) = (told(&self.expected), told(&self.live));
+        let (expected, live) = (show(&self.expected), show(&self.live));
         let field = self.field.as_deref().unwrap_or("the content");
         format!("  {field}{at}: the folder has {expected}, the object has {live}")
     }

@@ -374,12 +374,12 @@ mod tests {
             held_secret: false,
         });
         let error = write_all(dir.path(), &edits).unwrap_err();
-        let told = format!("{error:#}");
+        let error_text = format!("{error:#}");
         assert!(
-            told.starts_with(
+            error_text.starts_with(
                 "written already: a.yaml, b/c.yaml; also left to write: e.yaml: cannot write "
             ),
-            "{told}"
+            "{error_text}"
         );
         assert!(dir.path().join("b/c.yaml").exists());
         assert!(!dir.path().join("e.yaml").exists());

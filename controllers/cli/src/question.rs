@@ -130,7 +130,8 @@ impl Question {
                 .get("metadata")
                 .is_some_and(|metadata| metadata.get(key).is_some())
         };
-        // What a server sent has a uid, and the fields whose meaning depends on who wrote them are finalizers or in `spec`.
+        // What a server sent has a uid, and the fields whose meaning depends on who wrote them are finalizers or in
+        // `spec`.
         let is_stripped = has("uid")
             && !has("managedFields")
             && (object.contains_key("spec") || has("finalizers"));

@@ -120,7 +120,8 @@ pub enum ApplierRole {
 pub struct Sharing {
     /// Whether an applier substitutes `${…}` tokens.
     pub substitutes: bool,
-    /// The directories that the appliers build. Those below the target's folder are never removed, like the folder itself.
+    /// The directories that the appliers build. Those below the target's folder are never removed, like the folder
+    /// itself.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub paths: Vec<crate::path::FolderPath>,
 }

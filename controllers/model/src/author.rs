@@ -43,7 +43,7 @@ const UNRESOLVED_EMAIL: &str = "attribution-unresolved@gitops-reverser.invalid";
 /// The domain of an email that is derived from a username.
 const DERIVED_DOMAIN: &str = "noreply.cluster.local";
 /// The longest name or email, in characters.
-const LONGEST: usize = 256;
+const MAX_CHARS: usize = 256;
 
 impl Signature {
     /// Builds a signature that is valid in a commit header: removes `<`, `>` and control characters, trims as Git does,
@@ -206,7 +206,7 @@ fn clean(text: &str) -> String {
         .filter(|c| !breaks_a_line(*c) && *c != '<' && *c != '>')
         .collect();
     let at_ends = |c: char| c.is_whitespace() || ".,:;\"\\'".contains(c);
-    let cut: String = kept.trim_matches(at_ends).chars().take(LONGEST).collect();
+    let cut: String = kept.trim_matches(at_ends).chars().take(MAX_CHARS).collect();
     cut.trim_end_matches(at_ends).to_owned()
 }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use model::{KubeProviderKey, Millis, Namespace, Uid};
 
 /// The longest route that the audit endpoint serves.
-const LONGEST: usize = 253;
+const MAX_ROUTE_LEN: usize = 253;
 
 /// The last segment of the URL that a cluster's audit webhook posts to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -37,7 +37,7 @@ impl AuditRoute {
             return Ok(Self(named.to_owned()));
         }
         let route = format!("{}.{}", provider.namespace, provider.name);
-        if route.len() > LONGEST {
+        if route.len() > MAX_ROUTE_LEN {
             return Err(RouteTooLong {
                 namespace: provider.namespace.to_string(),
                 name: provider.name.to_string(),

@@ -19,7 +19,7 @@ pub const SUCCEEDED: &str = "Succeeded";
 pub const PROGRESSING: &str = "Progressing";
 
 /// The longest message that Kubernetes keeps, in bytes.
-const LONGEST_MESSAGE: usize = 32_768;
+const MAX_MESSAGE_BYTES: usize = 32_768;
 
 /// The status of a condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -260,8 +260,8 @@ fn explanation(reason: Cow<'static, str>, mut message: String) -> Explanation {
         is_reason(&reason),
         "{reason:?} is not a valid condition reason"
     );
-    if message.len() > LONGEST_MESSAGE {
-        let mut end = LONGEST_MESSAGE;
+    if message.len() > MAX_MESSAGE_BYTES {
+        let mut end = MAX_MESSAGE_BYTES;
         while !message.is_char_boundary(end) {
             end -= 1;
         }

@@ -142,7 +142,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the pace of proofs, two writes are a minute apart, and the last proof gets out.
+        /// At any update rate, writes are a minute apart and the last update is written.
         #[test]
         fn status_writes_are_at_least_the_minimum_interval_apart(gaps in proptest::collection::vec(1u64..50_000, 1..60)) {
             let here = repository("here");

@@ -113,9 +113,9 @@ mod tests {
         let namespace = Namespace::new("ops").unwrap();
         assert!(read(&secret(&[7; 32]), &namespace).is_ok());
         for bytes in [&[7; 31][..], &[]] {
-            let fault = read(&secret(bytes), &namespace).unwrap_err();
-            let KeyError::Unusable(text) = fault else {
-                panic!("{fault:?}")
+            let error = read(&secret(bytes), &namespace).unwrap_err();
+            let KeyError::Unusable(text) = error else {
+                panic!("{error:?}")
             };
             assert!(
                 text.contains("ops/gitops-reverser-fingerprint-key"),

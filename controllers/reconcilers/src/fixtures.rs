@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::place::NamespacedName;
 use crate::settings::{KubeConfigPolicy, Settings};
 
-/// The wall time of every look.
+/// The wall time of every reconcile.
 pub(crate) const NOW: u64 = 1_761_038_050_000;
 
 pub(crate) fn settings() -> Settings {
@@ -41,7 +41,7 @@ pub(crate) fn place(text: &str) -> NamespacedName {
     NamespacedName::named(namespace, name).unwrap()
 }
 
-/// Makes an object; its uid is its place. `more` is merged over it.
+/// Builds an object whose UID is its `namespace/name`, and merges `more` over it.
 pub(crate) fn object<K: DeserializeOwned>(kind: &str, at: &str, spec: Value, more: Value) -> K {
     let place = place(at);
     let mut object = json!({

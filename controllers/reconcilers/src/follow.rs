@@ -91,7 +91,8 @@ pub(crate) async fn follow<K, F>(
 
 /// Returns the events of a watcher that lists again after each error, with backoff.
 ///
-/// The library's watcher resumes from its resourceVersion, which after a restore of etcd is silent or skips the restore.
+/// The library's watcher resumes from its resourceVersion, which after a restore of etcd is silent or skips the
+/// restore.
 pub(crate) fn relisting_watcher<K>(
     api: Api<K>,
 ) -> impl Stream<Item = watcher::Result<Event<K>>> + Send
@@ -184,7 +185,7 @@ mod tests {
             list(&[("same", "1"), ("changed", "1"), ("gone", "1")]),
             list(&[("same", "1"), ("changed", "2"), ("new", "1")]),
         );
-        let told: Vec<_> = changes
+        let reported: Vec<_> = changes
             .iter()
             .map(|change| {
                 let name = change.object().unwrap().name_any();
@@ -197,7 +198,7 @@ mod tests {
             ("gone", true, false),
         ];
         assert_eq!(
-            told,
+            reported,
             expected.map(|(name, before, after)| (name.to_owned(), before, after))
         );
     }

@@ -74,7 +74,7 @@ pub(crate) async fn run<K: Kind<N>, N: Name>(
     inbox: mpsc::Receiver<WakeUp<N>>,
     shutdown: CancellationToken,
 ) {
-    let looks = ReconcileLoop {
+    let reconcile_loop = ReconcileLoop {
         kind,
         started: Instant::now(),
         schedule: Schedule::default(),
@@ -83,7 +83,7 @@ pub(crate) async fn run<K: Kind<N>, N: Name>(
         running: JoinSet::new(),
         who: BTreeMap::new(),
     };
-    looks.run(inbox, shutdown).await;
+    reconcile_loop.run(inbox, shutdown).await;
 }
 
 /// The result of a reconcile: the object's in-memory state, and when to requeue it.
@@ -145,11 +145,11 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
             let mut memory = self.memories.remove(&place).unwrap_or_default();
             let kind = Arc::clone(&self.kind);
             let name_to_reconcile = place.clone();
-            let ls_remote = async move {
+            let reconciliation = async move {
                 let outcome = kind.reconcile(&name_to_reconcile, &mut memory).await;
                 (memory, outcome)
             };
-            let id = self.running.spawn(ls_remote).id();
+            let id = self.running.spawn(reconciliation).id();
             self.who.insert(id, place);
         }
     }
@@ -219,10 +219,10 @@ mod tests {
 
     use super::*;
 
-    /// Reports how often each object was looked at, as its own memory counts it.
-    struct Counting(UnboundedSender<(String, u32)>);
+    /// Counts the reconciles of each object in its per-object state, and reports the count.
+    struct CountingReconciler(UnboundedSender<(String, u32)>);
 
-    impl Kind for Counting {
+    impl Kind for CountingReconciler {
         const NAME: &'static str = "Counting";
         type Memory = u32;
 
@@ -242,13 +242,17 @@ mod tests {
         }
     }
 
-    /// Wakes each object in turn and returns what the loop reports for it and for its next look.
-    async fn looks(name: &str) -> [u32; 2] {
+    /// Wakes an object and returns the counts of its first two reconciles.
+    async fn reconcile_counts(name: &str) -> [u32; 2] {
         let (reports, mut reported) = mpsc::unbounded_channel();
         let (sender, receiver) = inbox();
         let shutdown = CancellationToken::new();
         let mut tasks = JoinSet::new();
-        tasks.spawn(run(Arc::new(Counting(reports)), receiver, shutdown.clone()));
+        tasks.spawn(run(
+            Arc::new(CountingReconciler(reports)),
+            receiver,
+            shutdown.clone(),
+        ));
         let wake_up = WakeUp {
             place: NamespacedName::named("ns", name).unwrap(),
             within: Duration::ZERO,
@@ -266,9 +270,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_object_is_requeued_and_keeps_its_state_unless_it_is_gone_or_panics() {
-        assert_eq!(looks("steady").await, [1, 2]);
-        assert_eq!(looks("failing").await, [1, 2]);
-        assert_eq!(looks("gone").await, [1, 1]);
-        assert_eq!(looks("breaking").await, [1, 1]);
+        assert_eq!(reconcile_counts("steady").await, [1, 2]);
+        assert_eq!(reconcile_counts("failing").await, [1, 2]);
+        assert_eq!(reconcile_counts("gone").await, [1, 1]);
+        assert_eq!(reconcile_counts("breaking").await, [1, 1]);
     }
 }

@@ -71,7 +71,7 @@ pub(crate) async fn read(
     }
     let referenced = match referenced(context, place, provider).await? {
         Ok(referenced) => referenced,
-        Err(fault) => return Ok(Err(fault)),
+        Err(error) => return Ok(Err(error)),
     };
     let found = match referenced {
         Some(source) => Some(source),

@@ -1,8 +1,9 @@
 //! The reconcilers: they turn custom resources into running actors and report back in their status.
 //!
 //! Each kind has a module with the same four files. `observe` reads the inputs into one struct; `decide` is pure and
-//! returns the conditions and the actions for the supervisor; `apply` writes one status patch and then calls the supervisor;
-//! `watches` defines which other changes trigger a reconcile. Only the supervisor writes to Git or mirrors a source cluster.
+//! returns the conditions and the actions for the supervisor; `apply` writes one status patch and then calls the
+//! supervisor; `watches` defines which other changes trigger a reconcile. Only the supervisor writes to Git or mirrors
+//! a source cluster.
 //!
 //! Reading order: `place` and `convert` (conversions from the CRD types), `kind` and `schedule` (the reconcile loop),
 //! `follow` and `routes` (its triggers), then `git_provider`, `git_branch`, `kube_provider`, `git_target`,

@@ -35,7 +35,7 @@ const EVENTS_DROPPED: FamilySpec<1> = FamilySpec {
 /// Why an Event was not written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dropped {
-    /// There was no room in the queue.
+    /// The queue was full.
     TooManyWait,
     /// The API server refused it or did not answer.
     NotTaken,

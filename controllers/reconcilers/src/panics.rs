@@ -122,8 +122,8 @@ fn retrying(_: &[Condition]) -> &'static [(ConditionType, ConditionStatus)] {
     &[(Ready, False), (Reconciling, True), (Stalled, False)]
 }
 
-/// Reports a panic in the task of a CommitRequest. Its outcome and its phase stay, because they decide whether it commits
-/// again.
+/// Reports a panic in the task of a CommitRequest. Its outcome and its phase stay, because they decide whether it
+/// commits again.
 pub(crate) async fn report_on_request(api: &Api<CommitRequest>, name: &str, now: Millis) {
     let unless_finished: Changes = |published| match conditions::ready(published) {
         Some(ready) if ready.status != Unknown.as_str() => &[],

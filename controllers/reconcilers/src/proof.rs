@@ -31,25 +31,25 @@ pub(crate) struct ProofError {
 }
 
 /// The longest wait after failures.
-const LONGEST_WAIT: Duration = Duration::from_secs(300);
+const MAX_BACKOFF: Duration = Duration::from_secs(300);
 
 /// Maximum jitter added to a delay that the server requested.
-const LONGEST_DELAY: Duration = Duration::from_secs(30);
+const MAX_JITTER: Duration = Duration::from_secs(30);
 
 impl Proof {
     /// Returns the time until the next check: the steady interval after a success, or an exponential backoff from
     /// `first` up to five minutes after failures, with 10% jitter. A delay that the server requested is never
     /// shortened.
     pub(crate) fn valid_for(&self, steady: Duration, first: Duration) -> Duration {
-        let Err(fault) = &self.result else {
+        let Err(error) = &self.result else {
             return steady;
         };
         let retries = self.failures.saturating_sub(1);
-        let wait = model::time::backoff(first, LONGEST_WAIT.max(first), retries);
+        let wait = model::time::backoff(first, MAX_BACKOFF.max(first), retries);
         let wait = wait - self.part_of(wait / 10);
-        let asked = fault.not_before.map_or(Duration::ZERO, |until| {
+        let asked = error.not_before.map_or(Duration::ZERO, |until| {
             let asked = Duration::from_millis(until.saturating_sub(self.at));
-            asked + self.part_of((asked / 10).min(LONGEST_DELAY))
+            asked + self.part_of((asked / 10).min(MAX_JITTER))
         });
         wait.max(asked)
     }
@@ -97,12 +97,12 @@ pub(crate) fn is_due(
     steady: Duration,
     first: Duration,
 ) -> bool {
-    let stands = u64::try_from(last.valid_for(steady, first).as_millis()).unwrap_or(u64::MAX);
+    let valid_for = u64::try_from(last.valid_for(steady, first).as_millis()).unwrap_or(u64::MAX);
     // Reconciles are requeued at exactly the interval, so slightly early counts as due.
-    let due_at = last.at.saturating_add(stands.saturating_sub(500));
+    let due_at = last.at.saturating_add(valid_for.saturating_sub(500));
     let left_alone = last.not_before().is_some_and(|until| now < until);
-    let stands = now < due_at && !asked || left_alone;
-    last.stamp != stamp || now < last.at || !stands
+    let is_valid = now < due_at && !asked || left_alone;
+    last.stamp != stamp || now < last.at || !is_valid
 }
 
 #[cfg(test)]
@@ -113,7 +113,7 @@ mod tests {
     const FIRST: Duration = Duration::from_secs(10);
 
     fn failed(failures: u32) -> Proof {
-        let fault = ProofError {
+        let error = ProofError {
             message: String::new(),
             needs_change: true,
             not_before: None,
@@ -121,7 +121,7 @@ mod tests {
         Proof {
             stamp: "a".to_owned(),
             at: 1_000,
-            result: Err(fault),
+            result: Err(error),
             failures,
             rng: 0,
         }
@@ -165,25 +165,24 @@ mod tests {
         assert_eq!(wait(30_000), Duration::from_secs(300));
     }
 
-    /// A server asked at second 1 to be left alone for ten minutes.
-    fn asked_for_patience(rng: u64) -> Proof {
+    /// A failure at second 1 with a `Retry-After` of ten minutes.
+    fn rate_limited(rng: u64) -> Proof {
         let mut proof = failed(1);
-        if let Err(fault) = &mut proof.result {
-            fault.not_before = Some(601_000);
+        if let Err(error) = &mut proof.result {
+            error.not_before = Some(601_000);
         }
         Proof { rng, ..proof }
     }
 
     #[test]
     fn retry_after_is_honoured() {
-        let due =
-            |stamp, asked, now| is_due(&asked_for_patience(0), stamp, asked, now, STEADY, FIRST);
+        let due = |stamp, asked, now| is_due(&rate_limited(0), stamp, asked, now, STEADY, FIRST);
         assert!(!due("a", false, 590_000));
         assert!(!due("a", true, 590_000), "also when somebody asks");
         assert!(!due("a", false, 600_900), "not even a little earlier");
         assert!(due("a", false, 601_000));
         assert!(due("b", false, 2_000), "another credential");
-        let wait = |rng| asked_for_patience(rng).valid_for(STEADY, FIRST);
+        let wait = |rng| rate_limited(rng).valid_for(STEADY, FIRST);
         assert_eq!(wait(0), Duration::from_secs(600));
         assert_eq!(wait(29_999), Duration::from_millis(629_999));
     }

@@ -80,11 +80,11 @@ pub(crate) async fn read(
         .and_then(|credential| prepare(provider, secret, credential, &context.settings))
     {
         Ok(access) => access,
-        Err(fault) => return Ok(Err(fault)),
+        Err(error) => return Ok(Err(error)),
     };
     match known_hosts::read(context, place, provider, secret).await? {
         Ok(host_keys) => access.believe(host_keys),
-        Err(fault) => return Ok(Err(fault)),
+        Err(error) => return Ok(Err(error)),
     }
     Ok(Ok(access))
 }
@@ -113,7 +113,7 @@ pub(crate) async fn prove(
             let host_limiter = context.asking.at_host_of(&access.endpoint.url.id());
             let answer = ask(access.endpoint.clone(), what, host_limiter).await;
             let now = context.wall();
-            let result = answer.map_err(|failed| failed.fault(now));
+            let result = answer.map_err(|failed| failed.into_proof_error(now));
             let rng = rand::random();
             Proof::after(last.as_ref(), access.stamp.clone(), now, result, rng)
         }
@@ -139,11 +139,11 @@ fn warn_about_host_keys(endpoint: &Endpoint) {
 
 /// Runs a check on a blocking thread. Dropping the future ends the session.
 async fn ask(endpoint: Endpoint, ask: Ask, host_limiter: HostPermits) -> Result<(), Unproven> {
-    let turn = host_limiter.wait().await;
+    let permit = host_limiter.wait().await;
     let cancel = CancellationToken::new();
     let _ends_with_us = cancel.clone().drop_guard();
     let runtime = tokio::runtime::Handle::current();
-    let talk = move || -> Result<(), RemoteError> {
+    let check_access = move || -> Result<(), RemoteError> {
         let mut remote = endpoint.remote(runtime, cancel)?;
         match ask {
             Ask::LsRemote => remote.ls_remote()?,
@@ -151,24 +151,27 @@ async fn ask(endpoint: Endpoint, ask: Ask, host_limiter: HostPermits) -> Result<
         };
         Ok(())
     };
-    match turn.during(tokio::task::spawn_blocking(talk)).await {
+    match permit
+        .during(tokio::task::spawn_blocking(check_access))
+        .await
+    {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(error)) => Err(Unproven::Said(error)),
-        Err(_) => Err(Unproven::BrokeDown),
+        Ok(Err(error)) => Err(Unproven::Remote(error)),
+        Err(_) => Err(Unproven::Internal),
     }
 }
 
 /// Why a connection check failed.
 #[derive(Debug)]
 enum Unproven {
-    Said(RemoteError),
-    BrokeDown,
+    Remote(RemoteError),
+    Internal,
 }
 
 impl Unproven {
     /// Converts the error to a check result at the given time.
-    fn fault(self, now: Millis) -> ProofError {
-        let Self::Said(error) = self else {
+    fn into_proof_error(self, now: Millis) -> ProofError {
+        let Self::Remote(error) = self else {
             return ProofError {
                 needs_change: false,
                 message:
@@ -374,7 +377,7 @@ mod tests {
             let retry_after = wait.map(Duration::from_secs);
             let words = "too many requests".to_owned();
             let error = RemoteError::Forbidden { words, retry_after };
-            Unproven::Said(error).fault(1_761_038_042_000)
+            Unproven::Remote(error).into_proof_error(1_761_038_042_000)
         };
         let patient = failed(Some(600));
         assert_eq!(patient.not_before, Some(1_761_038_642_000));
@@ -388,12 +391,12 @@ mod tests {
     #[test]
     fn an_unusable_credential_is_reported_without_its_content() {
         let user_only = secret("1", &[("username", "hunter2")]);
-        let fault = access("https://git.example.com/o/r", &user_only, false).unwrap_err();
+        let error = access("https://git.example.com/o/r", &user_only, false).unwrap_err();
         assert!(
-            matches!(fault, AccessError::SecretMalformed { .. }),
-            "{fault:?}"
+            matches!(error, AccessError::SecretMalformed { .. }),
+            "{error:?}"
         );
-        assert!(!fault.to_string().contains("hunter2"));
+        assert!(!error.to_string().contains("hunter2"));
         let token = secret("1", &[("bearerToken", "hunter2")]);
         let plain = access("http://git.example.com/o/r", &token, false).unwrap_err();
         assert!(matches!(plain, AccessError::Url(_)), "{plain:?}");

@@ -412,8 +412,8 @@ async fn reconcile_everything(
     );
 }
 
-/// Removes the local stores of GitBranches that were deleted while the process was down. Returns `false` if the supervisor
-/// has stopped.
+/// Removes the local stores of GitBranches that were deleted while the process was down. Returns `false` if the
+/// supervisor has stopped.
 async fn drop_stray_stores(context: &Context) -> bool {
     let branches = context.stores.git_branches.state();
     let live = branches

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use crate::place::NamespacedName;
 use crate::routes::{Wake, Wakes};
 
-/// Debounce for status store changes, so that a busy branch costs one status update a second.
+/// Debounce for changes in the status store, so that a busy branch costs one status update a second.
 const DEBOUNCE: Duration = Duration::from_secs(1);
 
 /// Debounce for a change that only moves the number of pending edits between two non-zero values.
@@ -470,12 +470,12 @@ mod tests {
             publication: failing,
             ..before.clone()
         };
-        let everybody = [
+        let all_dependants = [
             Wake::GitBranch(place("live")),
             Wake::GitTarget(place("a")),
             Wake::GitTarget(place("b")),
         ];
-        assert_eq!(wakes(&before, &outage), everybody);
+        assert_eq!(wakes(&before, &outage), all_dependants);
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! A status value that outsiders can change at any rate: the first is published at once, later ones at most once a minute.
+//! A status value that outsiders can change at any rate: the first is published at once, later ones at most once a
+//! minute.
 
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! Starts, stops and supervises the actors.
 //!
-//! One [`Supervisor`] owns all branch writers and sources, and records the source and branch of each target. Reconcilers
-//! declare the desired state through a [`SupervisorHandle`], idempotently and in any order. The supervisor applies it, restarts
-//! crashed actors and publishes the running ones in the `Directory`. It makes no permission decisions and knows neither
-//! Git nor Kubernetes objects.
+//! One [`Supervisor`] owns all branch writers and sources, and records the source and branch of each target.
+//! Reconcilers declare the desired state through a [`SupervisorHandle`], idempotently and in any order. The supervisor
+//! applies it, restarts crashed actors and publishes the running ones in the `Directory`. It makes no permission
+//! decisions and knows neither Git nor Kubernetes objects.
 //!
 //! [`order`] defines the requests, `placement` assigns targets to actors, `restarts` schedules restarts, `event_loop`
 //! is the main loop, `workers` starts actors, `stores` manages the branch writers' files on disk, and `term`

@@ -288,8 +288,8 @@ impl SupervisorHandle {
         let _gone = answer.await;
     }
 
-    /// Has every branch writer publish its accepted changes, while the watches keep running. Returns once the supervisor
-    /// can be stopped. `is_journal_durable` says whether the next process will find the journals.
+    /// Has every branch writer publish its accepted changes, while the watches keep running. Returns once the
+    /// supervisor can be stopped. `is_journal_durable` says whether the next process will find the journals.
     pub async fn drain(&self, is_journal_durable: bool) {
         let (done, answer) = oneshot::channel();
         let drain = Command::Drain {

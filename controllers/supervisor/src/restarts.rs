@@ -95,7 +95,7 @@ mod tests {
         ))
     }
 
-    /// Returns the wait of each failure of a row, where each run lasts that long.
+    /// Returns the restart delay after each of a series of failed runs with these durations.
     fn waits(runs: &[Duration]) -> Vec<u64> {
         let mut restarts = Restarts::default();
         let now = Instant::now();

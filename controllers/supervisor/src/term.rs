@@ -1,8 +1,8 @@
 //! The directory of one leadership term: `terms/NUMBER` in the data directory.
 //!
 //! Replicas may share the data directory, and a former leader may hang and wake up at any time. A new leader therefore
-//! takes the journals of the newest term into a directory of its own, whose path no predecessor uses. The data directory
-//! itself is term 0.
+//! takes the journals of the newest term into a directory of its own, whose path no predecessor uses. The data
+//! directory itself is term 0.
 
 use std::fs::{self, File};
 use std::io;

@@ -12,7 +12,7 @@ use writer_state::{CommitWindow, TargetConfig};
 /// Default idle timeout of a commit window.
 const DEFAULT_IDLE: Millis = 5_000;
 /// Default maximum duration of a commit window.
-const DEFAULT_LONGEST: Millis = 60_000;
+const DEFAULT_MAX_DURATION: Millis = 60_000;
 
 /// Parses the settings, or returns every error. Placement is validated against the sensitive types; recipients and
 /// rules are not known here.
@@ -67,7 +67,7 @@ fn window(target: &GitTarget) -> CommitWindow {
         .as_ref()
         .and_then(|commit| commit.window.as_ref());
     let longest = window.and_then(|window| window.max_duration.as_ref());
-    let longest = longest.map_or(DEFAULT_LONGEST, crds::GoDuration::millis);
+    let longest = longest.map_or(DEFAULT_MAX_DURATION, crds::GoDuration::millis);
     let idle = window.and_then(|window| window.idle_timeout.as_ref());
     let idle = idle.map_or(DEFAULT_IDLE.min(longest), crds::GoDuration::millis);
     CommitWindow { idle, longest }

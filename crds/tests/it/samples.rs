@@ -1,4 +1,4 @@
-//! A sample loses nothing on the way through the types, and the complete ones hold every field.
+//! Samples round-trip through the Rust types, and the complete ones set every field.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

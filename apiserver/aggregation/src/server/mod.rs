@@ -28,8 +28,8 @@ use crate::trust::TrustReader;
 /// A replica forwards at most this fraction of the watches, because each takes one of the leader's connections.
 const FORWARDED_WATCHES_DIVISOR: usize = 4;
 
-/// Returns an empty certificate holder for [`Parts`]. It offers HTTP/2 and leaves client certificates to be verified for
-/// each request, because the trusted CAs may change while a connection is open.
+/// Returns an empty certificate holder for [`Parts`]. It offers HTTP/2 and leaves client certificates to be verified
+/// for each request, because the trusted CAs may change while a connection is open.
 pub fn serving_certificate() -> ServingCertificate {
     ServingCertificate::new(ClientAuth::Unverified).with_http2(true)
 }
@@ -145,7 +145,8 @@ impl ApiServer {
         }
     }
 
-    /// Makes the server one of several replicas: it passes resource requests to the leader, and accepts those of others.
+    /// Makes the server one of several replicas: it passes resource requests to the leader, and accepts those of
+    /// others.
     #[must_use]
     pub fn with_leader(mut self, leader: watch::Receiver<Leader>) -> Self {
         self.forwarder.leader = Some(leader);

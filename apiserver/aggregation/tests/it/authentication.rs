@@ -1,4 +1,4 @@
-//! Who is believed, and who is not.
+//! Authentication by front proxy, client certificate and token.
 
 use std::time::Duration;
 
@@ -186,12 +186,12 @@ fn both_cas_are_trusted_during_a_rotation() {
         old.client("front-proxy-client", &[]),
         new.client("front-proxy-client", &[]),
     );
-    let believed = |authorities: &[&Authority], proxy: &Identity| {
+    let is_trusted = |authorities: &[&Authority], proxy: &Identity| {
         !refused(&ask(Some(proxy), JANE, Some(&trust(authorities, None))))
     };
-    assert!(believed(&[&old], &old_proxy) && !believed(&[&old], &new_proxy));
-    assert!(believed(&[&old, &new], &old_proxy) && believed(&[&old, &new], &new_proxy));
-    assert!(believed(&[&new], &new_proxy) && !believed(&[&new], &old_proxy));
+    assert!(is_trusted(&[&old], &old_proxy) && !is_trusted(&[&old], &new_proxy));
+    assert!(is_trusted(&[&old, &new], &old_proxy) && is_trusted(&[&old, &new], &new_proxy));
+    assert!(is_trusted(&[&new], &new_proxy) && !is_trusted(&[&new], &old_proxy));
 }
 
 #[test]

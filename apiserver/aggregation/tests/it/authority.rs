@@ -71,8 +71,7 @@ impl Authority {
 fn subject(name: &str, organizations: &[&str]) -> DistinguishedName {
     let mut subject = DistinguishedName::new();
     subject.push(DnType::CommonName, name);
-    // The encoder keeps one value of each type, so several organizations are one certificate's
-    // business that these tests leave to the cluster.
+    // The encoder keeps one value per attribute type, so certificates with several organizations are not tested here.
     for organization in organizations {
         subject.push(DnType::OrganizationName, *organization);
     }

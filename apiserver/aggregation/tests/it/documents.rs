@@ -1,4 +1,4 @@
-//! The static documents, compared with files that a reviewer can read.
+//! The discovery and OpenAPI documents, compared with golden files.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,7 +17,7 @@ fn compare(name: &str, value: &Value) {
         std::fs::write(&path, format!("{value:#}\n")).unwrap();
     }
     let expected = std::fs::read_to_string(&path).unwrap_or_default();
-    // As values: the order of keys in the text depends on what else is built beside this.
+    // Compare as JSON values: key order depends on the features enabled in the build.
     let expected: Value = serde_json::from_str(&expected).unwrap_or_default();
     assert_eq!(
         *value, expected,

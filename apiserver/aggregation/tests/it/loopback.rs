@@ -1,4 +1,4 @@
-//! A real server on loopback, spoken to over real TLS.
+//! A real server on loopback, over TLS.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,10 +25,10 @@ use tokio_util::sync::CancellationToken;
 use crate::authority::{Authority, Identity, trust};
 use crate::widgets::group;
 
-/// `jane` may list in `red`, `slow` is never answered, the rest may nothing.
-struct Rules;
+/// `jane` may list in `red`, reviews for `slow` hang, and all other users are denied.
+struct FakeAccess;
 
-impl AccessReview for Rules {
+impl AccessReview for FakeAccess {
     fn review<'a>(
         &'a self,
         user: &'a UserInfo,
@@ -52,7 +52,7 @@ impl AccessReview for Rules {
     }
 }
 
-impl TokenReview for Rules {
+impl TokenReview for FakeAccess {
     fn review<'a>(
         &'a self,
         token: &'a BearerToken,
@@ -67,7 +67,7 @@ impl TokenReview for Rules {
     }
 }
 
-struct Running {
+struct TestServer {
     front: Authority,
     clients: Authority,
     serving: Arc<Authority>,
@@ -82,13 +82,13 @@ struct Running {
     tasks: JoinSet<()>,
 }
 
-async fn start(limits: Limits) -> Running {
+async fn start(limits: Limits) -> TestServer {
     let running = start_loading(limits, group()).await;
     running.loaded.cancel();
     running
 }
 
-async fn start_loading(limits: Limits, group: aggregation::ApiGroup) -> Running {
+async fn start_loading(limits: Limits, group: aggregation::ApiGroup) -> TestServer {
     let serving = Arc::new(Authority::new("serving-ca"));
     let certificate = Arc::new(serving_certificate());
     let identity = serving.server("server");
@@ -111,8 +111,8 @@ async fn start_loading(limits: Limits, group: aggregation::ApiGroup) -> Running 
         },
         certificate: certificate.clone(),
         trust: publisher.reader(),
-        access: Arc::new(Rules),
-        tokens: Arc::new(Rules),
+        access: Arc::new(FakeAccess),
+        tokens: Arc::new(FakeAccess),
         leaving: leaving.clone(),
         limits,
     });
@@ -125,7 +125,7 @@ async fn start_loading(limits: Limits, group: aggregation::ApiGroup) -> Running 
     let mut tasks = JoinSet::new();
     let (running, stopped) = (server.clone(), stop.clone());
     tasks.spawn(running.serve(listener, stopped));
-    Running {
+    TestServer {
         front,
         clients,
         serving,
@@ -146,7 +146,7 @@ const H2: &[u8] = b"h2";
 const RED: &str = "/apis/example.test/v1/namespaces/red/widgets";
 const ALL: &str = "/apis/example.test/v1/widgets";
 
-impl Running {
+impl TestServer {
     async fn connect(
         &self,
         who: Option<&Identity>,
@@ -476,7 +476,7 @@ async fn the_concurrency_limit_rejects_reads_but_exempts_discovery_and_administr
     assert_eq!(code, 504, "{body}");
 }
 
-impl Running {
+impl TestServer {
     fn address(&self) -> std::net::SocketAddr {
         ([127, 0, 0, 1], self.port).into()
     }
@@ -488,7 +488,7 @@ const NO_WAIT: Limits = Limits {
 };
 
 /// Makes two servers a standby and its leader, which serve the same certificate. Each trusts another front proxy.
-fn replicas(standby: Running, mut leader: Running) -> (Running, Running) {
+fn replicas(standby: TestServer, mut leader: TestServer) -> (TestServer, TestServer) {
     leader.serving = Arc::clone(&standby.serving);
     let shared = standby.serving.server("shared");
     for replica in [&standby, &leader] {
@@ -594,7 +594,7 @@ const WATCH_LIMITS: Limits = Limits {
     ..NO_WAIT
 };
 
-impl Running {
+impl TestServer {
     /// Opens a watch, which lasts while its connection's task is kept.
     async fn watch(&self, user: &str) -> (Response<hyper::body::Incoming>, JoinSet<()>) {
         let proxy = self.front.client("front-proxy-client", &[]);

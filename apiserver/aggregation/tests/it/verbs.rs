@@ -23,9 +23,9 @@ use crate::widgets::{caller, now, widget, widget_definition};
 
 const STREAMING: &str = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
 
-struct Changing(Definition, SnapshotReader);
+struct MutableResource(Definition, SnapshotReader);
 
-impl Resource for Changing {
+impl Resource for MutableResource {
     fn definition(&self) -> &Definition {
         &self.0
     }
@@ -76,7 +76,7 @@ impl Server {
             verbs: &[Verb::Get, Verb::List, Verb::Watch, Verb::Create],
             ..widget_definition()
         };
-        let resource = Arc::new(Changing(definition, publisher.reader()));
+        let resource = Arc::new(MutableResource(definition, publisher.reader()));
         let mut server = Self {
             group: ApiGroup::new("example.test", "v1", vec![resource]),
             publisher,
@@ -320,7 +320,7 @@ async fn a_submitted_object_is_validated_before_it_is_answered() {
     let elsewhere = r#"{"metadata": {"namespace": "blue"}, "spec": {"size": 1}}"#;
     let phase = r#"{"spec": {"size": 1}, "status": {"phase": "Flying"}}"#;
     let strict = "fieldValidation=Strict";
-    for (query, media_type, body, code, said) in [
+    for (query, media_type, body, code, fragment) in [
         (strict, JSON, good, 201, r#""name":"x""#),
         ("dryRun=All", JSON, good, 201, r#""size":1"#),
         ("", "application/yaml", "spec: {size: 1}", 201, "unnamed"),
@@ -339,7 +339,10 @@ async fn a_submitted_object_is_validated_before_it_is_answered() {
     ] {
         let (got, value, warnings) = server.send(query, Some((media_type, body))).await;
         let text = format!("{value} {warnings}");
-        assert!(got == code && text.contains(said), "{query} {body}: {text}");
+        assert!(
+            got == code && text.contains(fragment),
+            "{query} {body}: {text}"
+        );
     }
     let ignored = server.send("fieldValidation=Ignore", Some((JSON, odd)));
     assert_eq!(ignored.await.2, "");

@@ -61,12 +61,12 @@ struct RackBody {
     shelves: u32,
 }
 
-pub(crate) struct Fixed {
+pub(crate) struct FixedResource {
     definition: Definition,
     reader: SnapshotReader,
 }
 
-impl Resource for Fixed {
+impl Resource for FixedResource {
     fn definition(&self) -> &Definition {
         &self.definition
     }
@@ -137,11 +137,11 @@ pub(crate) fn group() -> ApiGroup {
         "example.test",
         "v1",
         vec![
-            Arc::new(Fixed {
+            Arc::new(FixedResource {
                 definition: widget_definition(),
                 reader: widgets.reader(),
             }),
-            Arc::new(Fixed {
+            Arc::new(FixedResource {
                 definition: rack_definition(),
                 reader: racks.reader(),
             }),
@@ -204,10 +204,10 @@ fn rack_definition() -> Definition {
     }
 }
 
-/// Everybody may do everything with the object that has their name, and nothing else.
-struct OwnName;
+/// Allows each user every verb on the object named after them, and nothing else.
+struct OwnNameAuthorizer;
 
-impl AccessReview for OwnName {
+impl AccessReview for OwnNameAuthorizer {
     fn review<'a>(
         &'a self,
         user: &'a UserInfo,
@@ -227,6 +227,6 @@ pub(crate) fn caller(name: &str) -> Caller {
         name: name.to_owned(),
         ..UserInfo::default()
     };
-    let access = Arc::new(OwnName);
+    let access = Arc::new(OwnNameAuthorizer);
     Caller { user, access }
 }

@@ -1,8 +1,8 @@
 //! Everything that is sent to Flux and Argo CD.
 //!
-//! `flux`, `argocd` and `hold` are pure: they read an applier's JSON, decide the next step and build patches. [`inspect`]
-//! reads an applier for the claim reconciler. One [`Dispatcher`] per claim does all the writing: it holds the applier,
-//! carries out the applies that the branch writer asks for, and hands the applier back. One
+//! `flux`, `argocd` and `hold` are pure: they read an applier's JSON, decide the next step and build patches.
+//! [`inspect`] reads an applier for the claim reconciler. One [`Dispatcher`] per claim does all the writing: it holds
+//! the applier, carries out the applies that the branch writer asks for, and hands the applier back. One
 //! [`observer::Observer`] per target only reads: it finds the appliers of the folder, and follows what they do.
 
 mod applied;

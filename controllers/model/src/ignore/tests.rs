@@ -4,7 +4,7 @@ fn rules(text: &str) -> IgnoreRules {
     IgnoreRules::parse(text).unwrap()
 }
 
-/// Says which of the files a text hides.
+/// Returns the files that an ignore file hides.
 fn hidden<'a>(text: &str, files: &[&'a str]) -> Vec<&'a str> {
     let rules = rules(text);
     files

@@ -143,7 +143,8 @@ fn decodings(text: &[u8]) -> impl Iterator<Item = Vec<u8>> {
         })
 }
 
-/// Removes the annotations that repeat a value, and returns their keys. A key that repeats one itself is returned empty.
+/// Removes the annotations that repeat a value, and returns their keys. A key that repeats one itself is returned
+/// empty.
 pub(crate) fn take_out(served: &ServedType, object: &mut Map<String, Value>) -> Vec<String> {
     let metadata = object.get("metadata");
     if !served.sensitive || metadata.is_none_or(|it| it.get("annotations").is_none()) {

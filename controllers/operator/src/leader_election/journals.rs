@@ -38,7 +38,8 @@ impl Journals {
         }
     }
 
-    /// Discards the journal files if the last leader used other ones. Call it before taking the Lease, which records our id.
+    /// Discards the journal files if the last leader used other ones. Call it before taking the Lease, which records
+    /// our id.
     pub(super) fn discard_if_overtaken(&self, last_id: &str) {
         let Some(data_dir) = self.used_before.as_ref().filter(|_| last_id != self.id) else {
             return;

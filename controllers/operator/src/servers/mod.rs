@@ -1,7 +1,7 @@
 //! The probe and metrics servers.
 //!
-//! Both respond from memory. [`listener`] binds and routes, [`readiness`] and [`health`] implement the probes, [`scrape`]
-//! encodes the metrics, and [`security`] protects them with TLS and reviews.
+//! Both respond from memory. [`listener`] binds and routes, [`readiness`] and [`health`] implement the probes,
+//! [`scrape`] encodes the metrics, and [`security`] protects them with TLS and reviews.
 
 pub mod health;
 pub mod listener;

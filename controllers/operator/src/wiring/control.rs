@@ -49,7 +49,7 @@ pub(super) struct Control {
 }
 
 impl Control {
-    /// Starts the supervisor of the actors, then the reconcilers, which wait until this process leads.
+    /// Starts the supervisor, then the reconcilers, which wait until this process leads.
     pub(super) async fn start(
         settings: &Settings,
         directory: DirectoryWriter,

@@ -1,8 +1,8 @@
 //! Starts the components in order and stops them in reverse.
 //!
 //! Metrics start first, then the supervisor, the reconcilers and the served APIs. Probes and metrics stay up
-//! until exit. [`control`] runs the actors and reconcilers, [`extension_api`] the aggregated API, and [`shutdown`] stops
-//! them.
+//! until exit. [`control`] runs the actors and reconcilers, [`extension_api`] the aggregated API, and [`shutdown`]
+//! stops them.
 
 pub(crate) mod api_availability;
 mod attribution;

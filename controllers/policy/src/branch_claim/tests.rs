@@ -172,8 +172,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
-    /// At most one writer exists at any time, whoever gives up keeps others out, and once everybody has asked
-    /// and drained, the oldest holds.
+    /// At most one writer exists at any time, a draining holder blocks the others, and the oldest candidate holds once
+    /// all have reconciled and drained.
     #[test]
     fn at_most_one_writer_runs_and_the_oldest_candidate_eventually_holds(steps in steps()) {
         let all: Vec<_> = ["d", "c", "b", "a"].iter().zip([4, 2, 3, 1]).map(|(name, at)| candidate(name, at)).collect();

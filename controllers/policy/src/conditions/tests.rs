@@ -14,7 +14,7 @@ fn set(gates: &[(&'static str, Verdict)]) -> ConditionSet {
     set
 }
 
-/// The derived three as `Ready/Reconciling/Stalled reason`.
+/// The summary conditions as `Ready/Reconciling/Stalled reason`.
 fn derived(set: &ConditionSet) -> String {
     let conditions = set.finish(&[], 1, NOW);
     let status: Vec<&str> = conditions[..3].iter().map(|c| c.status.as_str()).collect();
@@ -101,8 +101,8 @@ fn reasons_follow_the_schema_and_messages_fit() {
     for bad in ["", "9x", "a b", "a:", "x-y", "ä"] {
         assert!(!is_reason(bad), "{bad}");
     }
-    let long = ConditionSet::new("ä".repeat(LONGEST_MESSAGE));
-    assert!(long.message().len() <= LONGEST_MESSAGE);
+    let long = ConditionSet::new("ä".repeat(MAX_MESSAGE_BYTES));
+    assert!(long.message().len() <= MAX_MESSAGE_BYTES);
 }
 
 #[test]
@@ -133,8 +133,7 @@ fn any_verdicts() -> impl Strategy<Value = Vec<Verdict>> {
 }
 
 proptest! {
-    /// At most one of the three is True, the pair is always there, and a second pass over its own result
-    /// changes nothing.
+    /// Exactly one summary condition is True, and a second pass over the result changes nothing.
     #[test]
     fn exactly_one_of_ready_reconciling_and_stalled_is_true_and_stays_so(verdicts in any_verdicts()) {
         let names = ["A", "B", "C", "D", "E", "F"];

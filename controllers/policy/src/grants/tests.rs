@@ -1,4 +1,4 @@
-//! The guide's example of one tenant, and the arithmetic of grants.
+//! The guide's tenant example, and how grants combine.
 
 use std::collections::BTreeSet;
 

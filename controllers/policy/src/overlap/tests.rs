@@ -191,8 +191,7 @@ fn any_rules() -> impl Strategy<Value = Vec<RuleCollections<String>>> {
 }
 
 proptest! {
-    /// What is kept never overlaps, whatever the order in which the rules are seen; and nobody is refused for
-    /// nothing.
+    /// In any order of the rules, the kept ones never overlap and none is refused without a conflict.
     #[test]
     fn kept_rules_never_overlap(mut rules in any_rules()) {
         let losers = collection_conflicts(&rules);

@@ -100,12 +100,12 @@ pub enum StreamGate {
 pub enum StreamTrouble {
     /// The connection fails; it is tried again.
     Failing {
-        /// Which watch, and what happened.
+        /// The watch and the API server's error.
         message: String,
     },
     /// The credential may not watch it; only a person can change that.
     NotPermitted {
-        /// Which watch, and what the server said.
+        /// The watch and the API server's error.
         message: String,
     },
 }

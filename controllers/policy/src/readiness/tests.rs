@@ -6,7 +6,7 @@ use model::{
 use super::*;
 use crate::conditions::{Condition, Summary};
 
-/// A target that is Ready; each test spoils what it is about.
+/// A Ready target, in which each test breaks one gate.
 fn ready() -> TargetReadiness {
     TargetReadiness {
         problem: None,
@@ -452,7 +452,7 @@ fn the_layout_is_reported_and_does_not_affect_ready() {
     let several = |count: usize| Layout::Ambiguous {
         roots: (0..count).map(|n| folder(&format!("apps/{n}"))).collect(),
     };
-    let told = |layout| {
+    let reported = |layout| {
         let readiness = TargetReadiness { layout, ..ready() };
         assert_eq!(readiness.conditions().summary(), Summary::Ready);
         let condition = condition(&readiness, "LayoutResolved");
@@ -483,8 +483,8 @@ fn the_layout_is_reported_and_does_not_affect_ready() {
              apps/0, apps/1; point spec.path at one of them and give each other one a GitTarget of its own",
         ),
     ] {
-        assert_eq!(told(layout), expected);
+        assert_eq!(reported(layout), expected);
     }
-    let many = told(Some(several(200)));
+    let many = reported(Some(several(200)));
     assert!(many.contains("apps/9 and 190 more;"), "{many}");
 }

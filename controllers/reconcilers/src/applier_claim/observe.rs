@@ -183,7 +183,7 @@ fn not_ready(stores: &Stores, place: &NamespacedName) -> Problem {
     }
     let message = format!(
         "KubeProvider {place} is not Ready; {}",
-        conditions::own_words(published)
+        conditions::ready_summary(published)
     );
     Problem::new(Reason::KubeProviderNotReady, message)
 }

@@ -82,7 +82,7 @@ pub(crate) fn on_git_provider(change: &Change<GitProvider>, stores: &Stores) -> 
 pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> Vec<Wake> {
     let is_ready_changed = change.differs(|provider| {
         let status = provider.status.as_ref();
-        status.map(|status| conditions::own_words(&status.conditions))
+        status.map(|status| conditions::ready_summary(&status.conditions))
     });
     let place = change
         .object()

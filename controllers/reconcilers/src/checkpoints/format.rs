@@ -34,7 +34,8 @@ pub(super) fn lease_name(prefix: &ObjectName, shard: usize) -> String {
     format!("{prefix}-checkpoint-{shard}")
 }
 
-/// Removes the largest targets until the rest fits into a Lease, so that one cannot crowd the others out. Returns those.
+/// Removes the largest targets until the rest fits into a Lease, so that one cannot crowd the others out. Returns
+/// those.
 pub(super) fn fit(targets: &mut Targets) -> BTreeSet<Uid> {
     let size =
         |entry: &(&Uid, &TargetCheckpoints)| serde_json::to_vec(entry).map_or(0, |json| json.len());

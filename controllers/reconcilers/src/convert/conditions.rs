@@ -55,7 +55,7 @@ pub(crate) fn is_ready(published: &[kubernetes::Condition]) -> bool {
 }
 
 /// Describes why an object is not Ready, for the messages of its dependants.
-pub(crate) fn own_words(published: &[kubernetes::Condition]) -> String {
+pub(crate) fn ready_summary(published: &[kubernetes::Condition]) -> String {
     match ready(published) {
         Some(condition) => format!("{}: {}", condition.reason, condition.message),
         None => "it has not been reconciled yet".to_owned(),
@@ -99,7 +99,7 @@ mod tests {
         let first = finish(&set, &[], Some(1), 1_761_038_042_000);
         assert!(is_ready(&first));
         assert_eq!(finish(&set, &first, Some(1), 1_761_999_999_000), first);
-        assert_eq!(own_words(&first), "Succeeded: fine");
-        assert_eq!(own_words(&[]), "it has not been reconciled yet");
+        assert_eq!(ready_summary(&first), "Succeeded: fine");
+        assert_eq!(ready_summary(&[]), "it has not been reconciled yet");
     }
 }

@@ -59,7 +59,7 @@ pub(super) fn eligibility(observed: &Observed) -> Eligibility {
         _ => Eligibility::Unready {
             message: format!(
                 "GitProvider {place} is not Ready; {}",
-                conditions::own_words(published)
+                conditions::ready_summary(published)
             ),
         },
     }

@@ -100,10 +100,10 @@ pub(super) async fn proof(
     };
     let access = match remote_access::read(context, place, provider).await? {
         Ok(access) => access,
-        Err(fault) => {
+        Err(error) => {
             return Ok(Some(Proven {
                 access: None,
-                result: Err(of_access(&fault)),
+                result: Err(of_access(&error)),
             }));
         }
     };
@@ -144,9 +144,9 @@ pub(super) fn writer(context: &Context, observed: &mut Observed, memory: &Memory
     observed.now = context.wall();
 }
 
-fn of_access(fault: &AccessError) -> ProofError {
+fn of_access(error: &AccessError) -> ProofError {
     ProofError {
-        message: fault.to_string(),
+        message: error.to_string(),
         needs_change: true,
         not_before: None,
     }

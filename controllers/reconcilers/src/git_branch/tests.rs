@@ -74,7 +74,7 @@ fn key() -> GitBranchKey {
     GitBranchKey::from(&place("team-a/live"))
 }
 
-/// A GitBranch that is admitted, proved, holds its branch, and whose writer is well.
+/// An admitted GitBranch that has push access, holds its branch and has a healthy writer.
 fn holds() -> Observed {
     let finalizers = json!({"metadata": {"finalizers": [crds::GIT_BRANCH_FINALIZER]}});
     Observed {

@@ -21,7 +21,7 @@ pub(crate) fn on_git_provider(
 ) -> Vec<NamespacedName> {
     let ready = change.differs(|provider| {
         let status = provider.status.as_ref();
-        status.map(|status| conditions::own_words(&status.conditions))
+        status.map(|status| conditions::ready_summary(&status.conditions))
     });
     let place = change
         .object()

@@ -58,10 +58,10 @@ pub(super) fn decide(observed: &Observed, steady: Duration, converging: Duration
 fn evaluate(observed: &Observed) -> ConditionSet {
     let mut set = ConditionSet::new("the repository can be read with this credential");
     match &observed.proof {
-        Err(fault) => set.contribute(Verdict::Stalled, reason(fault).as_str(), fault.to_string()),
+        Err(error) => set.contribute(Verdict::Stalled, reason(error).as_str(), error.to_string()),
         Ok(proof) => {
-            if let Err(fault) = &proof.result {
-                let verdict = if fault.needs_change {
+            if let Err(error) = &proof.result {
+                let verdict = if error.needs_change {
                     Verdict::Stalled
                 } else {
                     Verdict::Progressing
@@ -69,31 +69,31 @@ fn evaluate(observed: &Observed) -> ConditionSet {
                 set.contribute(
                     verdict,
                     Reason::ConnectionFailed.as_str(),
-                    fault.message.as_str(),
+                    error.message.as_str(),
                 );
             }
         }
     }
-    if let Some(Err(fault)) = &observed.signing {
+    if let Some(Err(error)) = &observed.signing {
         set.contribute(
             Verdict::Stalled,
-            signing_reason(fault).as_str(),
-            fault.to_string(),
+            signing_reason(error).as_str(),
+            error.to_string(),
         );
     }
     set
 }
 
-fn signing_reason(fault: &SigningError) -> Reason {
-    match fault {
+fn signing_reason(error: &SigningError) -> Reason {
+    match error {
         SigningError::SecretNotFound(_) => Reason::SecretNotFound,
         SigningError::KeyNotFound(_) | SigningError::Unusable { .. } => Reason::SecretMalformed,
         SigningError::BadReference | SigningError::CannotMake { .. } => Reason::CommitConfigInvalid,
     }
 }
 
-fn reason(fault: &AccessError) -> Reason {
-    match fault {
+fn reason(error: &AccessError) -> Reason {
+    match error {
         AccessError::SecretNotFound(_) => Reason::SecretNotFound,
         AccessError::SecretMalformed { .. } => Reason::SecretMalformed,
         AccessError::HostKeys(_) | AccessError::Url(_) => Reason::ConnectionFailed,
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn each_error_has_its_own_reason_and_is_retried_soon() {
-        let fault = |needs_change| ProofError {
+        let error = |needs_change| ProofError {
             message: "m".to_owned(),
             needs_change,
             not_before: None,
@@ -175,11 +175,11 @@ mod tests {
         for (proof, expected) in [
             (Ok(Ok(())), "True/False/False Succeeded 300s"),
             (
-                Ok(Err(fault(false))),
+                Ok(Err(error(false))),
                 "False/True/False ConnectionFailed 10s",
             ),
             (
-                Ok(Err(fault(true))),
+                Ok(Err(error(true))),
                 "False/False/True ConnectionFailed 10s",
             ),
             (
@@ -202,27 +202,27 @@ mod tests {
 
     #[test]
     fn a_failure_keeps_the_time_of_the_last_success() {
-        let mut ls_remote = observed(Ok(Ok(())));
-        let proved = decide(&ls_remote, STEADY, CONVERGING).status;
+        let mut input = observed(Ok(Ok(())));
+        let proved = decide(&input, STEADY, CONVERGING).status;
         assert_eq!(
             proved.last_verified_at,
             Some(times::time(1_761_038_042_000))
         );
         let object = provider(json!({"status": proved}));
-        let fault = ProofError {
+        let error = ProofError {
             message: "m".to_owned(),
             needs_change: false,
             not_before: None,
         };
-        ls_remote.proof = Ok(Proof::after(
+        input.proof = Ok(Proof::after(
             None,
             "a".to_owned(),
             1_762_000_000_000,
-            Err(fault),
+            Err(error),
             0,
         ));
-        ls_remote.object = Arc::new(object);
-        let failed = decide(&ls_remote, STEADY, CONVERGING).status;
+        input.object = Arc::new(object);
+        let failed = decide(&input, STEADY, CONVERGING).status;
         assert_eq!(failed.last_verified_at, proved.last_verified_at);
     }
 
@@ -252,22 +252,22 @@ mod tests {
             (Err(unusable), "False/False/True SecretMalformed 10s"),
             (Err(forbidden), "False/False/True CommitConfigInvalid 10s"),
         ] {
-            let mut ls_remote = observed(Ok(Ok(())));
-            // What an earlier key left behind.
-            ls_remote.object = Arc::new(provider(json!({"status": {"signingPublicKey": "old"}})));
+            let mut input = observed(Ok(Ok(())));
+            // Status left over from an earlier key.
+            input.object = Arc::new(provider(json!({"status": {"signingPublicKey": "old"}})));
             let published = signing.as_ref().ok().cloned();
-            ls_remote.signing = Some(signing);
-            assert_eq!(summary(&ls_remote), expected);
-            let status = decide(&ls_remote, STEADY, CONVERGING).status;
+            input.signing = Some(signing);
+            assert_eq!(summary(&input), expected);
+            let status = decide(&input, STEADY, CONVERGING).status;
             assert_eq!(status.signing_public_key, published);
         }
     }
 
     #[test]
     fn a_reconcile_request_is_acknowledged_in_the_status() {
-        let mut ls_remote = observed(Ok(Ok(())));
-        ls_remote.request = Some("now".to_owned());
-        let status = decide(&ls_remote, STEADY, CONVERGING).status;
+        let mut input = observed(Ok(Ok(())));
+        input.request = Some("now".to_owned());
+        let status = decide(&input, STEADY, CONVERGING).status;
         assert_eq!(status.last_handled_reconcile_at.as_deref(), Some("now"));
         assert_eq!(status.observed_generation, Some(3));
     }

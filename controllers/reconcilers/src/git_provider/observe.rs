@@ -39,9 +39,9 @@ pub(super) async fn observe(
     let request = fresh_request(object.as_ref(), handled);
     let access = remote_access::read(context, place, &object).await?;
     let proof = match access {
-        Err(fault) => {
+        Err(error) => {
             memory.proof = None;
-            Err(fault)
+            Err(error)
         }
         Ok(access) => {
             let asked = request.is_some();

@@ -1,5 +1,5 @@
-//! `status.lastRejectedDelivery`. Whoever knows the path can cause rejections, so they are throttled, have fixed messages
-//! and leave the conditions alone.
+//! `status.lastRejectedDelivery`. Whoever knows the path can cause rejections, so they are throttled, have fixed
+//! messages and leave the conditions alone.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -58,7 +58,7 @@ fn ready_gate(
     ReadyGate::NotReady {
         message: format!(
             "{kind} {name} is not Ready; {}",
-            conditions::own_words(published)
+            conditions::ready_summary(published)
         ),
     }
 }

@@ -27,7 +27,7 @@ pub(super) fn placement(
         resolved_at: Some(times::time(known.changed_at.unwrap_or(observed.now))),
         ..resolution(&known.layout)
     };
-    let stands = |before: &PlacementStatus| {
+    let is_current = |before: &PlacementStatus| {
         let undated = PlacementStatus {
             resolved_at_commit: None,
             resolved_at: None,
@@ -37,7 +37,7 @@ pub(super) fn placement(
             && (before.resolved_at_commit.is_some() || known.commit.is_none());
         known.changed_at.is_none() && is_dated && undated == resolution(&known.layout)
     };
-    before.filter(stands).or(Some(resolved))
+    before.filter(is_current).or(Some(resolved))
 }
 
 /// Converts a layout, without its time and commit.

@@ -144,7 +144,7 @@ fn key() -> TargetKey {
     TargetKey::from(&place("team-a/apps"))
 }
 
-/// A target that nothing was asked for yet, with everything it needs in place.
+/// A valid target that has not been sent to the supervisor yet.
 fn new() -> Observed {
     let subject = candidate(target("team-a/apps", "apps", json!({})));
     Observed {
@@ -171,7 +171,7 @@ fn new() -> Observed {
     }
 }
 
-/// The same target once it was asked for and its first replay is in Git.
+/// The same target, running and with its first replay in Git.
 fn running() -> Observed {
     let Mirror::Start(order) = decision(&new()).mirror else {
         panic!("a valid target is mirrored");

@@ -80,7 +80,7 @@ fn validated(observed: &Observed, settings: &Settings, set: &mut ConditionSet) {
             Reason::Succeeded,
             "the kubeconfig can be used".to_owned(),
         ),
-        Connection::Unusable(fault) => (Verdict::Stalled, fault.reason(), fault.to_string()),
+        Connection::Unusable(error) => (Verdict::Stalled, error.reason(), error.to_string()),
     };
     set.gate(
         ConditionType::Validated.as_str(),

@@ -137,7 +137,7 @@ mod tests {
     fn reason(text: &str, policy: KubeConfigPolicy) -> Option<&'static str> {
         check(text.as_bytes(), policy)
             .err()
-            .map(|fault| fault.reason().as_str())
+            .map(|error| error.reason().as_str())
     }
 
     const SERVER: &str = "server: 'https://k.example.com'";
@@ -208,16 +208,16 @@ mod tests {
     fn a_proxy_for_a_cluster_is_refused_by_name() {
         let proxied = format!("{SERVER}, proxy-url: 'http://hunter2@p:3128'");
         let text = kubeconfig(&proxied, "token: t");
-        let fault = check(text.as_bytes(), KubeConfigPolicy::default()).unwrap_err();
-        assert_eq!(fault.reason(), Reason::KubeConfigInvalid);
-        assert!(fault.to_string().contains("proxy-url"), "{fault}");
-        assert!(!fault.to_string().contains("hunter2"), "{fault}");
+        let error = check(text.as_bytes(), KubeConfigPolicy::default()).unwrap_err();
+        assert_eq!(error.reason(), Reason::KubeConfigInvalid);
+        assert!(error.to_string().contains("proxy-url"), "{error}");
+        assert!(!error.to_string().contains("hunter2"), "{error}");
     }
 
     #[test]
     fn an_error_does_not_quote_the_kubeconfig() {
         let text = "users: [{name: hunter2, user: {token: hunter2";
-        let fault = check(text.as_bytes(), KubeConfigPolicy::default()).unwrap_err();
-        assert!(!fault.to_string().contains("hunter2"), "{fault}");
+        let error = check(text.as_bytes(), KubeConfigPolicy::default()).unwrap_err();
+        assert!(!error.to_string().contains("hunter2"), "{error}");
     }
 }

@@ -97,7 +97,7 @@ async fn connection(
     let checked = content(&secret, &at, reference.key.as_deref())
         .and_then(|content| kubeconfig::check(content, context.settings.kubeconfig));
     Ok(match checked {
-        Err(fault) => Connection::Unusable(fault),
+        Err(error) => Connection::Unusable(error),
         Ok(config) => Connection::KubeConfig {
             stamp: format!(
                 "{own} {:?} {}/{}",
@@ -145,9 +145,9 @@ mod tests {
         secret.data = Some(entries.into_iter().collect());
         assert_eq!(content(&secret, &at, None).unwrap(), b"b");
         assert_eq!(content(&secret, &at, Some("mine")).unwrap(), b"c");
-        let fault = content(&secret, &at, Some("other")).unwrap_err();
+        let error = content(&secret, &at, Some("other")).unwrap_err();
         assert_eq!(
-            fault.to_string(),
+            error.to_string(),
             "Secret ns/s has no key other; put the kubeconfig there"
         );
     }

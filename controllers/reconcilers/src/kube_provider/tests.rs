@@ -97,9 +97,9 @@ const NEW: &str = "2026-02-01T00:00:00Z";
 #[test]
 fn an_in_cluster_provider_must_be_allowed_by_the_installation() {
     let local = provider("platform", None, OLD);
-    let ls_remote = observed(&local, &[], in_cluster());
+    let input = observed(&local, &[], in_cluster());
     assert_eq!(
-        outcome(&ls_remote, "platform/local"),
+        outcome(&input, "platform/local"),
         expect("True=InCluster", "True=Succeeded", true)
     );
     let refused = expect(
@@ -107,26 +107,26 @@ fn an_in_cluster_provider_must_be_allowed_by_the_installation() {
         "False=InClusterNotAuthorized",
         false,
     );
-    assert_eq!(outcome(&ls_remote, "platform/other"), refused);
-    assert_eq!(outcome(&ls_remote, ""), refused);
+    assert_eq!(outcome(&input, "platform/other"), refused);
+    assert_eq!(outcome(&input, ""), refused);
 }
 
 #[test]
 fn an_unusable_kubeconfig_is_reported_with_its_cause() {
     let local = provider("platform", None, OLD);
-    let fault = KubeConfigError::InsecureTlsNotAllowed;
-    let ls_remote = observed(&local, &[], Connection::Unusable(fault));
+    let error = KubeConfigError::InsecureTlsNotAllowed;
+    let input = observed(&local, &[], Connection::Unusable(error));
     let reason = "False=KubeConfigInsecureTLSNotAllowed";
-    assert_eq!(outcome(&ls_remote, ""), expect(reason, reason, false));
+    assert_eq!(outcome(&input, ""), expect(reason, reason, false));
 }
 
 #[test]
 fn a_route_held_by_another_namespace_is_refused_without_changing_validated() {
     let old = provider("a", Some("shared"), OLD);
     let new = provider("b", Some("shared"), NEW);
-    let ls_remote = observed(&new, &[&old], in_cluster());
+    let input = observed(&new, &[&old], in_cluster());
     assert_eq!(
-        outcome(&ls_remote, "b/local"),
+        outcome(&input, "b/local"),
         expect("True=InCluster", "False=AuditRouteConflict", false)
     );
     let holder = observed(&old, &[&new], in_cluster());
@@ -140,9 +140,9 @@ fn a_route_held_by_another_namespace_is_refused_without_changing_validated() {
 fn a_default_route_belongs_to_its_own_provider_however_young() {
     let squatter = provider("evil", Some("platform.local"), OLD);
     let own = provider("platform", None, NEW);
-    let ls_remote = observed(&own, &[&squatter], in_cluster());
-    assert_eq!(outcome(&ls_remote, "platform/local").1, "True=Succeeded");
-    let status = decide(&ls_remote, &settings("platform/local")).status;
+    let input = observed(&own, &[&squatter], in_cluster());
+    assert_eq!(outcome(&input, "platform/local").1, "True=Succeeded");
+    let status = decide(&input, &settings("platform/local")).status;
     assert_eq!(status.audit_route.as_deref(), Some("platform.local"));
     let other = observed(&squatter, &[&own], in_cluster());
     assert_eq!(outcome(&other, "evil/local").1, "False=AuditRouteConflict");

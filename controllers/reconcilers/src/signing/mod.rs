@@ -23,7 +23,7 @@ use crate::generated_keys::check_writable;
 use crate::place::{NamespacedName, is_leaving};
 
 /// How long a branch writer waits for its Secret before it goes on with the key that it knows.
-const LONGEST_READ: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// HTTP status for an update of an immutable Secret.
 const INVALID: u16 = 422;
 
@@ -93,7 +93,7 @@ pub(crate) async fn prepare(
         Some(secret) if !(may_make && key_secret::lacks_key(&secret)) => Some(secret),
         secret if may_make => match make(context, &secret_place, secret).await? {
             Ok(secret) => Some(secret),
-            Err(fault) => return Ok(Some(Err(fault))),
+            Err(error) => return Ok(Some(Err(error))),
         },
         secret => secret,
     };
@@ -122,12 +122,12 @@ fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
     let known: Arc<ArcSwapOption<KnownKey>> = Arc::default();
     Arc::new(move || {
         let place = secret.as_ref().ok_or(SigningError::BadReference);
-        let place = place.map_err(|fault| fault.to_string())?;
+        let place = place.map_err(|error| error.to_string())?;
         let before = known.load_full();
         let answer = runtime.block_on(async {
             let api: Api<Secret> = Api::namespaced(client.clone(), place.namespace.as_str());
             let reading = api.get_opt(place.name.as_str());
-            match tokio::time::timeout(LONGEST_READ, reading).await {
+            match tokio::time::timeout(READ_TIMEOUT, reading).await {
                 Ok(Ok(secret)) => Ok(read(place, secret, before.as_deref()).await),
                 Ok(Err(error)) => Err(Failure::api("a request for a Secret")(error).to_string()),
                 Err(_) => Err("the API server does not answer".to_owned()),
@@ -138,7 +138,7 @@ fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
                 known.store(found.as_ref().ok().cloned().map(Arc::new));
                 found
                     .map(|found| found.key)
-                    .map_err(|fault| fault.to_string())
+                    .map_err(|error| error.to_string())
             }
             (Err(problem), Some(before)) => {
                 tracing::warn!(secret = %place, "cannot read the signing key again; using the previous one: {problem}");

@@ -61,17 +61,17 @@ fn a_key_counts_as_missing_only_if_the_secret_has_none() {
 fn an_invalid_key_error_does_not_quote_the_key() {
     let text = "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2\n-----END OPENSSH PRIVATE KEY-----\n";
     let (entry, error) = read(&secret(&[("signing.key", text)])).unwrap_err();
-    let fault = SigningError::Unusable {
+    let error = SigningError::Unusable {
         secret: place(),
         entry,
         problem: error.to_string(),
     };
-    let said = fault.to_string();
+    let message = error.to_string();
     assert!(
-        said.contains("entry signing.key of Secret ns/signing"),
-        "{said}"
+        message.contains("entry signing.key of Secret ns/signing"),
+        "{message}"
     );
-    assert!(!said.contains("hunter2"), "{said}");
+    assert!(!message.contains("hunter2"), "{message}");
 }
 
 #[tokio::test]

@@ -139,7 +139,7 @@ fn authorized(observed: &Observed, valid: bool, set: &mut ConditionSet) {
     }
 }
 
-/// Returns what the rule's GitTarget may mirror, or why that cannot be said.
+/// Returns what the rule's GitTarget may mirror, or why that is unknown.
 fn access(observed: &Observed) -> Result<SourceAccess, (Verdict, &'static str, String)> {
     let (Some(place), Some(provider), Some(consumer)) = (
         &observed.provider_place,

@@ -1,7 +1,7 @@
 //! WatchRule and ClusterWatchRule: authorizes a rule and reports the state of its watches.
 //!
-//! A rule never calls the supervisor. Its GitTarget does so for all of its rules at once, using the same [`selection`], so
-//! the status of a rule always matches what is watched.
+//! A rule never calls the supervisor. Its GitTarget does so for all of its rules at once, using the same [`selection`],
+//! so the status of a rule always matches what is watched.
 
 mod apply;
 mod decide;

@@ -1,5 +1,5 @@
-//! The reconcilers with a real supervisor, a real API server and a real Git host: objects are applied in any
-//! order, and every wrong thing says so and recovers by itself.
+//! The reconcilers with a real supervisor, API server and Git host. Objects are applied in any order, and each
+//! misconfiguration is reported and recovers once it is fixed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +21,8 @@ use tokio::task::JoinSet;
 use writer::SystemClock;
 
 /// A control plane with our kinds, a Git host, and the operator's controllers between them.
-struct Stage {
-    /// First, so that it is dropped before the programs that it talks to.
+struct Fixture {
+    /// Declared first, so that it is dropped before the servers that it uses.
     _operator: Operator,
     kubectl: Kubectl,
     git: GitServer,
@@ -48,7 +48,7 @@ impl Drop for Operator {
     }
 }
 
-impl Stage {
+impl Fixture {
     fn set() -> Result<Self> {
         let control_plane = ControlPlane::start()?;
         let git = GitServer::builder()
@@ -254,52 +254,52 @@ fn branch_settings() -> writer::Settings {
 
 #[test]
 fn misconfigurations_are_reported_and_recover_once_fixed() -> Result<()> {
-    let stage = Stage::set()?;
-    stage.apply_target()?;
-    stage.expect("gittarget/apps", "Validated", "False GitBranchNotFound")?;
-    stage.expect(
+    let fixture = Fixture::set()?;
+    fixture.apply_target()?;
+    fixture.expect("gittarget/apps", "Validated", "False GitBranchNotFound")?;
+    fixture.expect(
         "watchrule/all",
         "SourceNamespaceAuthorized",
         "Unknown KubeProviderNotFound",
     )?;
-    stage.apply_branch("live")?;
-    stage.expect("gitbranch/live", "Ready", "False GitProviderNotFound")?;
-    stage.expect("gittarget/apps", "Validated", "False KubeProviderNotFound")?;
+    fixture.apply_branch("live")?;
+    fixture.expect("gitbranch/live", "Ready", "False GitProviderNotFound")?;
+    fixture.expect("gittarget/apps", "Validated", "False KubeProviderNotFound")?;
 
-    stage.apply_kube_provider("unlisted")?;
-    stage.expect(
+    fixture.apply_kube_provider("unlisted")?;
+    fixture.expect(
         "kubeprovider/unlisted",
         "Stalled",
         "True InClusterNotAuthorized",
     )?;
-    stage.apply_kube_provider("local")?;
-    stage.expect("kubeprovider/local", "Ready", "True Succeeded")?;
-    stage.expect(
+    fixture.apply_kube_provider("local")?;
+    fixture.expect("kubeprovider/local", "Ready", "True Succeeded")?;
+    fixture.expect(
         "gittarget/apps",
         "GitBranchReady",
         "False GitBranchNotReady",
     )?;
 
-    stage.apply_provider("[other]")?;
-    stage.expect("gitprovider/repo", "Ready", "False SecretNotFound")?;
-    stage.expect("gitbranch/live", "Ready", "False BranchNotAllowed")?;
-    stage.apply_provider("[main]")?;
-    stage.expect("gitbranch/live", "Ready", "False GitProviderNotReady")?;
-    stage.apply_secret("wrong")?;
-    stage.expect("gitprovider/repo", "Ready", "False ConnectionFailed")?;
-    stage.apply_secret("right")?;
-    stage.expect("gitprovider/repo", "Ready", "True Succeeded")?;
-    stage.expect("gitbranch/live", "Ready", "True Succeeded")?;
-    stage.expect("gittarget/apps", "Ready", "True Succeeded")?;
-    stage.expect("watchrule/all", "Ready", "True Succeeded")?;
+    fixture.apply_provider("[other]")?;
+    fixture.expect("gitprovider/repo", "Ready", "False SecretNotFound")?;
+    fixture.expect("gitbranch/live", "Ready", "False BranchNotAllowed")?;
+    fixture.apply_provider("[main]")?;
+    fixture.expect("gitbranch/live", "Ready", "False GitProviderNotReady")?;
+    fixture.apply_secret("wrong")?;
+    fixture.expect("gitprovider/repo", "Ready", "False ConnectionFailed")?;
+    fixture.apply_secret("right")?;
+    fixture.expect("gitprovider/repo", "Ready", "True Succeeded")?;
+    fixture.expect("gitbranch/live", "Ready", "True Succeeded")?;
+    fixture.expect("gittarget/apps", "Ready", "True Succeeded")?;
+    fixture.expect("watchrule/all", "Ready", "True Succeeded")?;
 
     // A grant that shrinks takes the branch away, and restoring it is enough.
-    stage.apply_provider("[other]")?;
-    stage.expect("gitbranch/live", "Stalled", "True BranchNotAllowed")?;
-    stage.expect("gittarget/apps", "Ready", "False GitBranchNotReady")?;
-    stage.apply_provider("[main]")?;
-    stage.expect("gitbranch/live", "Ready", "True Succeeded")?;
-    stage.expect("gittarget/apps", "Ready", "True Succeeded")?;
+    fixture.apply_provider("[other]")?;
+    fixture.expect("gitbranch/live", "Stalled", "True BranchNotAllowed")?;
+    fixture.expect("gittarget/apps", "Ready", "False GitBranchNotReady")?;
+    fixture.apply_provider("[main]")?;
+    fixture.expect("gitbranch/live", "Ready", "True Succeeded")?;
+    fixture.expect("gittarget/apps", "Ready", "True Succeeded")?;
 
     let request = format!("{}=today", crds::REQUESTED_AT);
     for object in [
@@ -309,13 +309,13 @@ fn misconfigurations_are_reported_and_recover_once_fixed() -> Result<()> {
         "gittarget/apps",
         "watchrule/all",
     ] {
-        stage.kubectl.run(&["annotate", object, &request])?;
+        fixture.kubectl.run(&["annotate", object, &request])?;
         wait::until_ok(
             format!("{object} to answer a request"),
             wait::GENEROUS,
             || {
                 let answered =
-                    stage.kubectl.json(&["get", object])?["status"]["lastHandledReconcileAt"]
+                    fixture.kubectl.json(&["get", object])?["status"]["lastHandledReconcileAt"]
                         .clone();
                 if answered == "today" {
                     Ok(())
@@ -326,7 +326,7 @@ fn misconfigurations_are_reported_and_recover_once_fixed() -> Result<()> {
         )?;
     }
 
-    let missing = stage.events()?;
+    let missing = fixture.events()?;
     assert!(
         missing.contains(&"GitTarget/apps GitBranchNotFound".to_owned()),
         "{missing:?}"
@@ -340,18 +340,18 @@ fn misconfigurations_are_reported_and_recover_once_fixed() -> Result<()> {
 
 #[test]
 fn a_change_lands_in_git_and_a_branch_has_one_holder_at_a_time() -> Result<()> {
-    let stage = Stage::set()?;
-    stage.apply_secret("right")?;
-    stage.apply_provider("[main]")?;
-    stage.apply_kube_provider("local")?;
-    stage.apply_branch("live")?;
-    stage.apply_target()?;
-    stage.expect("gittarget/apps", "Ready", "True Succeeded")?;
-    stage.expect("gittarget/apps", "LayoutResolved", "True None")?;
-    stage
+    let fixture = Fixture::set()?;
+    fixture.apply_secret("right")?;
+    fixture.apply_provider("[main]")?;
+    fixture.apply_kube_provider("local")?;
+    fixture.apply_branch("live")?;
+    fixture.apply_target()?;
+    fixture.expect("gittarget/apps", "Ready", "True Succeeded")?;
+    fixture.expect("gittarget/apps", "LayoutResolved", "True None")?;
+    fixture
         .kubectl
         .run(&["create", "configmap", "hello", "--from-literal=greeting=hi"])?;
-    let repository = stage.git.repository("config")?;
+    let repository = fixture.git.repository("config")?;
     wait::until_ok("the ConfigMap to land in Git", wait::GENEROUS, || {
         repository
             .file("main", "apps/default/configmaps/hello.yaml")
@@ -363,7 +363,7 @@ fn a_change_lands_in_git_and_a_branch_has_one_holder_at_a_time() -> Result<()> {
             })
     })?;
     wait::until_ok("an Event about the commit", wait::GENEROUS, || {
-        let events = stage.events()?;
+        let events = fixture.events()?;
         if events.contains(&"GitTarget/apps Committed".to_owned()) {
             Ok(())
         } else {
@@ -371,37 +371,37 @@ fn a_change_lands_in_git_and_a_branch_has_one_holder_at_a_time() -> Result<()> {
         }
     })?;
 
-    stage.apply_branch("second")?;
-    stage.expect("gitbranch/second", "Stalled", "True BranchConflict")?;
-    let live = stage.kubectl.json(&["get", "gitbranch/live"])?;
+    fixture.apply_branch("second")?;
+    fixture.expect("gitbranch/second", "Stalled", "True BranchConflict")?;
+    let live = fixture.kubectl.json(&["get", "gitbranch/live"])?;
     assert_eq!(
         live["metadata"]["finalizers"][0],
         crds::GIT_BRANCH_FINALIZER
     );
     assert_eq!(live["status"]["gitTargetCount"], 1);
-    stage
+    fixture
         .kubectl
         .run(&["delete", "gitbranch/live", "--timeout=100s"])?;
-    stage.expect("gitbranch/second", "Ready", "True Succeeded")?;
-    stage.expect("gittarget/apps", "Validated", "False GitBranchNotFound")?;
+    fixture.expect("gitbranch/second", "Ready", "True Succeeded")?;
+    fixture.expect("gittarget/apps", "Validated", "False GitBranchNotFound")?;
     Ok(())
 }
 
 #[test]
 fn a_layout_keeps_its_commit_while_the_folder_changes() -> Result<()> {
-    let stage = Stage::set()?;
-    stage.apply_secret("right")?;
-    stage.apply_provider("[main]")?;
-    stage.apply_kube_provider("local")?;
-    stage.apply_branch("live")?;
-    stage.apply_target()?;
-    stage.expect("gittarget/apps", "LayoutResolved", "True None")?;
+    let fixture = Fixture::set()?;
+    fixture.apply_secret("right")?;
+    fixture.apply_provider("[main]")?;
+    fixture.apply_kube_provider("local")?;
+    fixture.apply_branch("live")?;
+    fixture.apply_target()?;
+    fixture.expect("gittarget/apps", "LayoutResolved", "True None")?;
     let status = || -> Result<serde_json::Value> {
-        let target = stage.kubectl.json(&["get", "gittarget/apps"])?;
+        let target = fixture.kubectl.json(&["get", "gittarget/apps"])?;
         Ok(target["status"].clone())
     };
     let create = |name: &str| -> Result<()> {
-        stage
+        fixture
             .kubectl
             .run(&["create", "configmap", name, "--from-literal=a=b"])?;
         Ok(())

@@ -51,7 +51,7 @@ pub struct Settings {
     pub shutdown_budget: Duration,
 }
 
-/// The supervisor.
+/// Owns the branch writers and sources, and restarts them when they fail.
 pub struct Supervisor {
     settings: Settings,
     commands: mpsc::Receiver<Command>,
@@ -118,7 +118,8 @@ impl Supervisor {
     }
 
     /// Runs until the token is cancelled, then stops the watches, lets the branch writers make their final push and
-    /// returns once all have exited. Call [`SupervisorHandle::drain`] first. Dropping the future aborts all Git sessions.
+    /// returns once all have exited. Call [`SupervisorHandle::drain`] first. Dropping the future aborts all Git
+    /// sessions.
     pub async fn run(mut self, shutdown: CancellationToken) {
         let _abort_sessions = self.calls.clone().drop_guard();
         loop {

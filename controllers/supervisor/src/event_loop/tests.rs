@@ -71,7 +71,7 @@ fn order(remote: RemoteFactory) -> BranchOrder {
     }
 }
 
-/// Makes no remote and counts how often it was asked to.
+/// Returns a remote factory that always fails, and its call count.
 fn broken() -> (RemoteFactory, Arc<AtomicUsize>) {
     let tries = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&tries);
@@ -82,13 +82,13 @@ fn broken() -> (RemoteFactory, Arc<AtomicUsize>) {
     (remote, tries)
 }
 
-struct Running {
+struct TestSupervisor {
     handle: SupervisorHandle,
     shutdown: CancellationToken,
     task: JoinSet<()>,
 }
 
-impl Running {
+impl TestSupervisor {
     fn start(settings: Settings) -> Self {
         let (supervisor, handle) = Supervisor::new(settings, DirectoryWriter::new());
         let shutdown = CancellationToken::new();
@@ -101,7 +101,7 @@ impl Running {
         }
     }
 
-    /// Returns once everything that was asked for, and everything that follows from it, is done.
+    /// Stops the supervisor after it has completed all requests and their follow-up work.
     async fn stop(mut self) {
         while self.handle.commands.capacity() < self.handle.commands.max_capacity() {
             tokio::task::yield_now().await;
@@ -114,7 +114,7 @@ impl Running {
 #[tokio::test(start_paused = true)]
 async fn a_repeated_request_does_not_shorten_the_restart_backoff() {
     let data = tempfile::tempdir().unwrap();
-    let supervisor = Running::start(settings(data.path(), Duration::from_secs(1)));
+    let supervisor = TestSupervisor::start(settings(data.path(), Duration::from_secs(1)));
     let (remote, tries) = broken();
     for _ in 0..5 {
         supervisor
@@ -143,7 +143,7 @@ async fn local_stores_of_deleted_branches_are_removed() {
     for name in ["incarnation-1", "existing", "gone"] {
         std::fs::create_dir_all(store(name)).unwrap();
     }
-    let supervisor = Running::start(settings(data.path(), Duration::from_secs(60)));
+    let supervisor = TestSupervisor::start(settings(data.path(), Duration::from_secs(60)));
     supervisor
         .handle
         .keep_branch(order(broken().0))
@@ -163,7 +163,7 @@ async fn local_stores_of_deleted_branches_are_removed() {
         "a writer that waits keeps its store"
     );
 
-    let supervisor = Running::start(settings(data.path(), Duration::from_secs(60)));
+    let supervisor = TestSupervisor::start(settings(data.path(), Duration::from_secs(60)));
     supervisor
         .handle
         .keep_branch(order(broken().0))
@@ -244,7 +244,7 @@ async fn deleting_a_branch_reports_unpublished_changes_and_removes_its_journal()
             occurrences,
             ..settings(data.path(), Duration::from_secs(60))
         };
-        let supervisor = Running::start(settings);
+        let supervisor = TestSupervisor::start(settings);
         let uid = Uid::new("incarnation-1").unwrap();
         if has_writer {
             supervisor
@@ -273,19 +273,19 @@ async fn deleting_a_branch_reports_unpublished_changes_and_removes_its_journal()
     }
 }
 
-/// A remote that answers only when it is cut off.
-struct Hanging {
+/// A remote that blocks until it is aborted.
+struct HangingRemote {
     cancel: CancellationToken,
-    state: Arc<Talk>,
+    state: Arc<SessionState>,
 }
 
 #[derive(Default)]
-struct Talk {
+struct SessionState {
     begun: AtomicBool,
     cut_off: AtomicBool,
 }
 
-impl Hanging {
+impl HangingRemote {
     fn hang(&self) -> RemoteError {
         self.state.begun.store(true, Ordering::SeqCst);
         futures::executor::block_on(self.cancel.cancelled());
@@ -296,7 +296,7 @@ impl Hanging {
     }
 }
 
-impl Remote for Hanging {
+impl Remote for HangingRemote {
     fn ls_remote(&mut self) -> Result<Advertisement, RemoteError> {
         Err(self.hang())
     }
@@ -331,24 +331,24 @@ impl Remote for Hanging {
 #[tokio::test]
 async fn a_hung_git_session_is_aborted_at_shutdown() {
     let data = tempfile::tempdir().unwrap();
-    let supervisor = Running::start(settings(data.path(), Duration::from_millis(50)));
-    let talk = Arc::new(Talk::default());
-    let state = Arc::clone(&talk);
+    let supervisor = TestSupervisor::start(settings(data.path(), Duration::from_millis(50)));
+    let session_state = Arc::new(SessionState::default());
+    let state = Arc::clone(&session_state);
     let remote: RemoteFactory = Arc::new(move |cancel| {
         let state = Arc::clone(&state);
-        Ok(Box::new(Hanging { cancel, state }))
+        Ok(Box::new(HangingRemote { cancel, state }))
     });
     supervisor.handle.keep_branch(order(remote)).await.unwrap();
-    let wait = |what: fn(&Talk) -> &AtomicBool| {
-        let talk = Arc::clone(&talk);
+    let wait = |what: fn(&SessionState) -> &AtomicBool| {
+        let session_state = Arc::clone(&session_state);
         let reached = async move {
-            while !what(&talk).load(Ordering::SeqCst) {
+            while !what(&session_state).load(Ordering::SeqCst) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
         tokio::time::timeout(Duration::from_secs(60), reached)
     };
-    wait(|talk| &talk.begun).await.unwrap();
+    wait(|session_state| &session_state.begun).await.unwrap();
     supervisor.stop().await;
-    wait(|talk| &talk.cut_off).await.unwrap();
+    wait(|session_state| &session_state.cut_off).await.unwrap();
 }

@@ -111,7 +111,8 @@ pub(super) fn argocd_builds(application: &Value) -> Vec<Build> {
     }
 }
 
-/// Returns the mark of an applier's objects. Only an Application in Argo CD's own namespace is tracked by its name alone.
+/// Returns the mark of an applier's objects. Only an Application in Argo CD's own namespace is tracked by its name
+/// alone.
 pub(super) fn mark(applier: &Applier, object: &Value) -> ApplierOwner {
     let Applier {
         namespace, name, ..

@@ -50,7 +50,7 @@ pub(super) struct State {
     /// The same for each that once did.
     pub(super) former: BTreeMap<ApplierOwner, Instant>,
     pub(super) clients: Clients,
-    /// Whether the folder is shared in the last order that the supervisor and the status have, and whether it substitutes.
+    /// Whether the folder is shared and whether it substitutes, as last sent to the supervisor and the status.
     pub(super) ordered: Option<(bool, bool)>,
 }
 
@@ -108,7 +108,7 @@ impl Handle {
         });
     }
 
-    /// Lets the watches go on that waited for the supervisor and the status to know this about the folder.
+    /// Resumes the watches that waited for this state to reach the supervisor and the status.
     pub fn confirm(&self, sharing: Option<&model::Sharing>) {
         let ordered = Some((sharing.is_some(), sharing.is_some_and(|it| it.substitutes)));
         self.state

@@ -33,7 +33,7 @@ const AHEAD_INTERVAL: Duration = Duration::from_secs(10);
 /// What each applier adds to those intervals.
 const INTERVAL_PER_APPLIER: Duration = Duration::from_millis(200);
 const FIRST_RETRY: Duration = Duration::from_millis(100);
-const LONGEST_RETRY: Duration = Duration::from_secs(10);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// How long reads fail before the status says so.
 const FAILURE_GRACE: Duration = Duration::from_secs(3);
 /// How long a deleted applier is remembered beside one that applies the folder.
@@ -114,7 +114,7 @@ impl Observer {
                 self.host.wake_target(&self.subject.target).await;
             }
             if let Some(since) = since {
-                tokio::time::sleep((since.elapsed() / 2).clamp(FIRST_RETRY, LONGEST_RETRY)).await;
+                tokio::time::sleep((since.elapsed() / 2).clamp(FIRST_RETRY, MAX_RETRY_DELAY)).await;
             }
         }
     }

@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// How often a shared folder's branch writer is looked for while none runs.
 const CONNECT_INTERVAL: Duration = Duration::from_millis(250);
 /// After this long an apply counts as ended, so that removals do not wait for one that is stuck.
-const LONGEST_APPLY: Duration = Duration::from_secs(300);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// One running branch writer that knows the folder as shared.
 pub(super) struct Link {
@@ -97,7 +97,7 @@ impl Observer {
         let running = self
             .running
             .values()
-            .filter(|since| **since + LONGEST_APPLY > last);
+            .filter(|since| **since + APPLY_TIMEOUT > last);
         running
             .map(|since| {
                 last + (last.saturating_duration_since(*since) / 4)
@@ -188,7 +188,7 @@ impl Observer {
             .filter(|(_, reading)| reading.is_running)
         {
             let since = before.get(owner).copied().unwrap_or_else(Instant::now);
-            reading.is_running = since.elapsed() < LONGEST_APPLY;
+            reading.is_running = since.elapsed() < APPLY_TIMEOUT;
             self.running.insert(owner.clone(), since);
         }
     }

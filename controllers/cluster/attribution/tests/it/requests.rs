@@ -1,4 +1,4 @@
-//! Which requests a real API server persists, compared with what their audit events are taken for.
+//! Compares the requests that a real API server persists with the facts derived from their audit events.
 
 use attribution::event::{Dropped, Routing, read_list};
 use attribution::{Action, Fact};

@@ -42,7 +42,7 @@ async fn read(transport: &dyn Transport, count: usize) -> Vec<Fact> {
     facts
 }
 
-/// What every transport has to do.
+/// Checks the contract that all transports share.
 async fn check_contract(transport: &dyn Transport) {
     assert_eq!(transport.read().await.unwrap().facts, []);
     transport.append(&facts(0..1)).await.unwrap();

@@ -1,6 +1,6 @@
 //! The source actor: runs discovery, keeps the watch plans, and starts and stops watches.
 //!
-//! [`state`] contains its state and `published` its view for the status store. This file is the event loop: after each event
+//! [`state`] contains its state and `published` its published view. This file is the event loop: after each event
 //! it reconciles the running watches of the affected targets with their plans. It only ever waits for the next event;
 //! discovery and watches run as separate tasks.
 
@@ -48,7 +48,7 @@ const FIRST_SCHEMA_TIMEOUT: Duration = Duration::from_secs(10);
 /// A source of the current time.
 pub type Clock = Arc<dyn Fn() -> Now + Send + Sync>;
 
-/// The status store publishers of a source.
+/// The publishers of a source's views.
 #[derive(Debug)]
 pub struct Publishers {
     /// The state of the cluster and of each stream.

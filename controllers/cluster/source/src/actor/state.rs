@@ -111,7 +111,7 @@ impl State {
         let same_branch = before
             .as_ref()
             .is_some_and(|before| Arc::ptr_eq(&before.declaration.sink, &declaration.sink));
-        let news = before
+        let is_new = before
             .as_ref()
             .is_none_or(|before| before.declaration.generation != declaration.generation);
         let catalog = self.catalog.as_ref();
@@ -130,7 +130,7 @@ impl State {
         let key = target.declaration.target.clone();
         self.changed.insert(key.clone());
         self.targets.insert(key, target);
-        news && incomplete
+        is_new && incomplete
     }
 
     pub(super) fn withdraw(&mut self, target: &TargetKey) {
@@ -183,8 +183,8 @@ impl State {
             let served = catalog.types().map(|(type_id, _)| type_id);
             self.policy.sensitivity.unserved(served)
         };
-        let told = self.catalog.as_ref().map(unserved).unwrap_or_default();
-        for type_id in unserved(catalog).difference(&told) {
+        let already_logged = self.catalog.as_ref().map(unserved).unwrap_or_default();
+        for type_id in unserved(catalog).difference(&already_logged) {
             tracing::warn!(
                 resource = %type_id,
                 "--additional-sensitive-resources names a type that the cluster does not serve; if it is misspelt, \

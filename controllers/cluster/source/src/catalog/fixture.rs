@@ -1,4 +1,4 @@
-//! Answers of discovery for tests, written as short as possible.
+//! Builders of discovery responses for tests.
 
 use std::collections::BTreeMap;
 

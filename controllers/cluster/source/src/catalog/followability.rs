@@ -185,8 +185,8 @@ mod tests {
                 refused(Obstacle::Excluded),
             ),
         ];
-        for (index, (judged, expected)) in cases.into_iter().enumerate() {
-            assert_eq!(judged, expected, "case {index}");
+        for (index, (actual, expected)) in cases.into_iter().enumerate() {
+            assert_eq!(actual, expected, "case {index}");
         }
     }
 
@@ -198,8 +198,8 @@ mod tests {
             verbs: ALL.iter().map(ToString::to_string).collect(),
         };
         let type_id = TypeId::new("example.com", "widgets");
-        let judged = Followability::classify(&type_id, &facts, true, true, &Policy::default());
+        let actual = Followability::classify(&type_id, &facts, true, true, &Policy::default());
         let both = vec![Obstacle::KindShared, Obstacle::ScopeUnknown];
-        assert_eq!(judged, Followability::Refused(both));
+        assert_eq!(actual, Followability::Refused(both));
     }
 }

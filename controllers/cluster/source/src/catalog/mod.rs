@@ -97,7 +97,7 @@ impl Catalog {
         self.types.len() + self.obstructed.len() - self.followable()
     }
 
-    /// Returns the types as the status store publishes them, without schemas.
+    /// Returns the types in their published form, without schemas.
     pub fn view(&self) -> TypeCatalogView {
         let versions = self.types.values().flatten();
         TypeCatalogView {

@@ -208,7 +208,7 @@ mod tests {
 
     const GRACE: Duration = Duration::from_secs(60);
 
-    /// Absorbs each answer at its second, and prints what is left as `name(state)`.
+    /// Applies each scan at its time in seconds, and formats the remaining types as `name(state)`.
     fn after(answers: &[(u64, Scan)]) -> String {
         let mut registry = Registry::default();
         for (second, answer) in answers {

@@ -206,8 +206,11 @@ fn says_something(schema: &Value) -> bool {
 fn without_descriptions(schema: &Value) -> Value {
     match schema {
         Value::Object(map) => {
-            let said = |key: &str, value: &Value| key == "description" && value.is_string();
-            let kept = map.iter().filter(|(key, value)| !said(key, value));
+            let is_description =
+                |key: &str, value: &Value| key == "description" && value.is_string();
+            let kept = map
+                .iter()
+                .filter(|(key, value)| !is_description(key, value));
             let kept = kept.map(|(key, value)| (key.clone(), without_descriptions(value)));
             Value::Object(kept.collect::<Map<String, Value>>())
         }

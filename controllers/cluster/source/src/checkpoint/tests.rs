@@ -4,10 +4,10 @@ use model::{Delivery, Namespace, ObjectName, Scope, Selector, Snapshot};
 use super::*;
 use crate::sink::{Handover, Published};
 
-/// A branch that only says what it has published.
-struct Branch(Published);
+/// A sink that only reports its published state.
+struct FakeSink(Published);
 
-impl Sink for Branch {
+impl Sink for FakeSink {
     fn offer(&self, _: Delivery) -> BoxFuture<'_, Handover> {
         Box::pin(future::pending())
     }
@@ -54,12 +54,12 @@ fn ended_at(version: u64, published: Published) -> TrackedWatch {
             Namespace::new("a").unwrap(),
             ObjectName::new("apps").unwrap(),
         ),
-        sink: Arc::new(Branch(published)),
+        sink: Arc::new(FakeSink(published)),
         cursor: watch::channel(cursor).1,
     }
 }
 
-/// Runs a watch that ends at `version`, and returns the versions and digests that it was told to start from.
+/// Runs a watch that ends at `version`, and returns the versions and digests of its resume points.
 fn watch(
     checkpoints: &Checkpoints,
     cluster: &str,

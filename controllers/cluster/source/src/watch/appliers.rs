@@ -19,7 +19,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         tokio::select! {
             biased;
             role = lookup.0.role(owner, is_shared) => Ok(if is_shared { role } else { ApplierRole::Own }),
-            () = self.stop.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
+            () = self.stop.cancelled() => Err(Ended::Terminal(WatchEnd::Stopped)),
         }
     }
 

@@ -30,7 +30,7 @@ pub(crate) enum AuthorResolver {
 }
 
 impl AuthorResolver {
-    /// Takes from a live event what is needed to find its author, before sanitizing removes it.
+    /// Builds the attribution query for a live event. Call it before the object is sanitized.
     pub(super) fn query(
         &self,
         event: &WatchEvent,

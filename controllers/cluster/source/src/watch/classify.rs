@@ -7,7 +7,7 @@ use model::sanitize::{identity, left_out_by_wildcard, sanitize};
 use model::{ApplierOwner, DesiredObject, LeftOut, LiveObject, ResourceId, ServedType, Uid};
 use serde_json::{Map, Value};
 
-use super::memory::Memory;
+use super::memory::KnownObjects;
 use super::omitted::OmittedAnnotations;
 
 /// The classification of an object.
@@ -16,7 +16,7 @@ pub(super) enum Classified {
     /// It is mirrored.
     Wanted(Arc<DesiredObject>),
     /// It would be mirrored, but it is being deleted.
-    RemovedObject {
+    Terminating {
         id: ResourceId,
         uid: Option<Uid>,
         owner: Option<ApplierOwner>,
@@ -37,14 +37,15 @@ pub(super) enum Classified {
 /// stays so, or the edit that restores its generated state would be lost.
 pub(super) fn classify(
     served: &Arc<ServedType>,
-    wildcard: Option<&Memory>,
+    wildcard: Option<&KnownObjects>,
     is_shared: bool,
     omitted: &mut OmittedAnnotations,
     mut value: Map<String, Value>,
 ) -> Classified {
     let metadata = value.get_mut("metadata").and_then(Value::as_object_mut);
     // Taken out first, because an object that is left out anyway stays left out while it is being deleted.
-    let going = metadata.is_some_and(|metadata| metadata.remove("deletionTimestamp").is_some());
+    let terminating =
+        metadata.is_some_and(|metadata| metadata.remove("deletionTimestamp").is_some());
     let resource_version = text(&value, "resourceVersion");
     let live = LiveObject {
         served: Arc::clone(served),
@@ -57,7 +58,7 @@ pub(super) fn classify(
         left_out.map_or(Ok(object), Err)
     });
     match sanitized {
-        Ok(object) if going => Classified::RemovedObject {
+        Ok(object) if terminating => Classified::Terminating {
             id: object.id().clone(),
             uid: object.uid().cloned(),
             owner: object.applier().cloned(),

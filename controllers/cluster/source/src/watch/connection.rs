@@ -9,7 +9,7 @@ use model::{Collection, Scope, Selector, ServedType};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::session::{Opening, WatchEvent};
+use super::session::{StartFrom, WatchEvent};
 use super::{decode, pace};
 use crate::api_error::ApiError;
 use crate::settings::Settings;
@@ -25,7 +25,7 @@ pub(crate) type EventStream = BoxStream<'static, Result<WatchEvent, ApiError>>;
 /// The API server operations that a watch needs.
 pub(crate) trait CollectionApi: Send + Sync + 'static {
     /// Opens a stream.
-    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>>;
+    fn watch(&self, start_from: StartFrom) -> BoxFuture<'_, Result<EventStream, ApiError>>;
 
     /// Opens a stream of the events after a resourceVersion that lasts [`HISTORY_SECONDS`].
     fn history(
@@ -77,13 +77,13 @@ impl KubeCollection {
 
     async fn open(
         &self,
-        opening: Opening,
+        start_from: StartFrom,
         label_selector: Option<String>,
         seconds: u32,
     ) -> Result<EventStream, ApiError> {
-        let (initial_events, from) = match opening {
-            Opening::Replay => (true, String::new()),
-            Opening::Resume { resource_version } => (false, resource_version),
+        let (initial_events, from) = match start_from {
+            StartFrom::Replay => (true, String::new()),
+            StartFrom::Resume { resource_version } => (false, resource_version),
         };
         let parameters = WatchParams {
             label_selector,
@@ -137,8 +137,8 @@ impl KubeCollection {
 }
 
 impl CollectionApi for KubeCollection {
-    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>> {
-        Box::pin(self.open(opening, self.selector.clone(), self.session_seconds))
+    fn watch(&self, start_from: StartFrom) -> BoxFuture<'_, Result<EventStream, ApiError>> {
+        Box::pin(self.open(start_from, self.selector.clone(), self.session_seconds))
     }
 
     fn history(
@@ -148,7 +148,7 @@ impl CollectionApi for KubeCollection {
     ) -> BoxFuture<'_, Result<EventStream, ApiError>> {
         let resource_version = after.to_string();
         Box::pin(self.open(
-            Opening::Resume { resource_version },
+            StartFrom::Resume { resource_version },
             label_selector(selector),
             HISTORY_SECONDS,
         ))

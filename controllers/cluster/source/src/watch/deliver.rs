@@ -22,12 +22,12 @@ use crate::metrics::EventOutcome;
 use crate::sink::Handover;
 
 /// How often a blocked watch checks whether the branch has paused intake.
-const INTAKE_CHECK: Duration = Duration::from_millis(250);
+const INTAKE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How many changes of one watch may wait to be accepted. A disk is synced once for all of them.
 const MAX_IN_FLIGHT: usize = 64;
 
-/// The session, and what it delivered that is not accepted yet.
-pub(super) struct Delivering {
+/// The session and its deliveries that are not accepted yet.
+pub(super) struct Pipeline {
     pub(super) session: Session,
     pub(super) in_flight: FuturesOrdered<BoxFuture<'static, (Handover, Ticket, EventOutcome)>>,
     /// Changes that wait for their author. The session counts them as delivered, so its cursor stays behind them.
@@ -40,7 +40,7 @@ pub(super) struct Delivering {
     pub(super) detecting: Option<crate::appliers::Detecting>,
 }
 
-impl Delivering {
+impl Pipeline {
     pub(super) fn new(session: Session, resume: Vec<ResumePoint>) -> Self {
         Self {
             session,
@@ -58,14 +58,14 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// Delivers a change that the session has returned.
     pub(super) async fn deliver_received(
         &self,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
         change: Change,
         query: Option<Query>,
         receipt: Receipt,
     ) -> Flow {
         let delivery = self.delivery(change, receipt.writer(), receipt.owner(), None);
-        handing.session.handed_over(receipt);
-        self.deliver(handing, delivery, query).await
+        pipeline.session.mark_delivered(receipt);
+        self.deliver(pipeline, delivery, query).await
     }
 
     pub(super) fn delivery(
@@ -89,21 +89,21 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// Passes a change on, at once or when its author is known. Waits only while too much is held or in flight.
     pub(super) async fn deliver(
         &self,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
         mut delivery: Delivery,
         query: Option<Query>,
     ) -> Flow {
-        let ticket = handing.unaccepted.insert(&delivery.change, Instant::now());
-        self.publish_cursor(handing);
+        let ticket = pipeline.unaccepted.insert(&delivery.change, Instant::now());
+        self.publish_cursor(pipeline);
         Box::pin(self.mark_other_applier(&mut delivery)).await?;
         // The applier's writes are not committed, so they wait for no audit event.
         let query = query.filter(|_| delivery.writer != Writer::Applier);
         let Some(author) = self.author.look_up(query, &self.cancel) else {
-            return self.send(handing, (delivery, ticket)).await;
+            return self.send(pipeline, (delivery, ticket)).await;
         };
-        handing.held.push(delivery, ticket, author);
-        while handing.held.is_full() {
-            self.advance(handing).await?;
+        pipeline.held.push(delivery, ticket, author);
+        while pipeline.held.is_full() {
+            self.advance(pipeline).await?;
         }
         Ok(())
     }
@@ -111,7 +111,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// Hands a change to the sink, and returns before it is accepted unless too many are in flight.
     pub(super) async fn send(
         &self,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
         (delivery, ticket): (Delivery, Ticket),
     ) -> Flow {
         let id = delivery.object_id().clone();
@@ -121,25 +121,25 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
             Change::Upsert { .. } | Change::Remove { .. } => EventOutcome::Routed,
         };
-        let acceptance = self.hand_over(self.sink.enqueue(delivery)).await?;
-        handing.held.released(&id);
-        handing.in_flight.push_back(
+        let acceptance = self.await_sink(self.sink.enqueue(delivery)).await?;
+        pipeline.held.released(&id);
+        pipeline.in_flight.push_back(
             acceptance
                 .0
-                .map(move |handed| (handed, ticket, outcome))
+                .map(move |result| (result, ticket, outcome))
                 .boxed(),
         );
-        if handing.in_flight.len() >= MAX_IN_FLIGHT {
-            self.oldest_accepted(handing).await?;
+        if pipeline.in_flight.len() >= MAX_IN_FLIGHT {
+            self.oldest_accepted(pipeline).await?;
         }
         Ok(())
     }
 
     /// Waits until everything that was held or delivered is accepted.
-    pub(super) async fn all_accepted(&self, handing: &mut Delivering) -> Flow {
-        while !handing.in_flight.is_empty() || !handing.held.is_empty() {
-            if let Err(ended) = self.advance(handing).await {
-                self.flush(&mut handing.held);
+    pub(super) async fn all_accepted(&self, pipeline: &mut Pipeline) -> Flow {
+        while !pipeline.in_flight.is_empty() || !pipeline.held.is_empty() {
+            if let Err(ended) = self.advance(pipeline).await {
+                self.flush(&mut pipeline.held);
                 return Err(ended);
             }
         }
@@ -147,17 +147,17 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Waits until one change is accepted or gets its author.
-    async fn advance(&self, handing: &mut Delivering) -> Flow {
+    async fn advance(&self, pipeline: &mut Pipeline) -> Flow {
         tokio::select! {
             biased;
-            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
-            Some(handed) = handing.in_flight.next() => self.conclude(handing, handed),
-            Some(held) = handing.held.next() => self.send(handing, held).await,
+            () = self.cancel.cancelled() => Err(Ended::Terminal(WatchEnd::Stopped)),
+            Some(result) = pipeline.in_flight.next() => self.on_handover(pipeline, result),
+            Some(held) = pipeline.held.next() => self.send(pipeline, held).await,
         }
     }
 
-    /// Gives the sink as much of what is held as it takes without waiting, since waiting could put a change behind the
-    /// snapshot of the next watch. That watch recovers the rest.
+    /// Enqueues as many held changes as the sink takes without blocking. Waiting could put a change behind the snapshot
+    /// of the next watch, which recovers the rest.
     fn flush(&self, held: &mut Held) {
         let all = async {
             while let Some((delivery, _)) = held.next().await {
@@ -169,34 +169,34 @@ impl<A: CollectionApi> CollectionWatch<A> {
         tokio::task::unconstrained(all).now_or_never();
     }
 
-    async fn oldest_accepted(&self, handing: &mut Delivering) -> Flow {
+    async fn oldest_accepted(&self, pipeline: &mut Pipeline) -> Flow {
         tokio::select! {
             biased;
-            () = self.cancel.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
-            Some(handed) = handing.in_flight.next() => self.conclude(handing, handed),
+            () = self.cancel.cancelled() => Err(Ended::Terminal(WatchEnd::Stopped)),
+            Some(result) = pipeline.in_flight.next() => self.on_handover(pipeline, result),
             else => Ok(()),
         }
     }
 
-    pub(super) fn conclude(
+    pub(super) fn on_handover(
         &self,
-        handing: &mut Delivering,
-        (handed, ticket, outcome): (Handover, Ticket, EventOutcome),
+        pipeline: &mut Pipeline,
+        (result, ticket, outcome): (Handover, Ticket, EventOutcome),
     ) -> Flow {
-        self.check(handed)?;
-        handing.session.accepted_one();
-        handing.unaccepted.remove(ticket);
-        self.publish_cursor(handing);
+        self.check(result)?;
+        pipeline.session.accepted_one();
+        pipeline.unaccepted.remove(ticket);
+        self.publish_cursor(pipeline);
         self.metrics.event(outcome);
         Ok(())
     }
 
-    pub(super) fn publish_cursor(&self, handing: &Delivering) {
-        let behind = handing
+    pub(super) fn publish_cursor(&self, pipeline: &Pipeline) {
+        let behind = pipeline
             .unaccepted
             .oldest_deletion()
             .map(|deletion| deletion.saturating_sub(1));
-        let version = handing
+        let version = pipeline
             .session
             .reached()
             .map(|reached| behind.map_or(reached, |behind| behind.min(reached)));
@@ -206,22 +206,22 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
             // Only saves wait for a change; the checkpoints poll.
             let before =
-                std::mem::replace(&mut cursor.oldest_unaccepted, handing.unaccepted.oldest());
+                std::mem::replace(&mut cursor.oldest_unaccepted, pipeline.unaccepted.oldest());
             before != cursor.oldest_unaccepted
         });
     }
 
     /// Adds the digest of the objects, if they are those at the cursor.
-    pub(super) fn publish_last_cursor(&self, handing: &Delivering) {
-        if handing.session.reached().is_some() && handing.unaccepted.oldest_deletion().is_none() {
-            let objects = Some(handing.session.memory().digest());
+    pub(super) fn publish_last_cursor(&self, pipeline: &Pipeline) {
+        if pipeline.session.reached().is_some() && pipeline.unaccepted.oldest_deletion().is_none() {
+            let objects = Some(pipeline.session.memory().digest());
             self.cursor.send_modify(|cursor| cursor.objects = objects);
         }
     }
 
     pub(super) async fn deliver_snapshot(
         &self,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
         set: ObjectSet,
         resource_version: String,
         receipt: Receipt,
@@ -235,7 +235,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
         let left_out = set.left_out;
         // A snapshot overwrites commits that are not applied yet, so none is delivered without need.
-        if !(handing.is_verifying && history.is_delivered) {
+        if !(pipeline.is_verifying && history.is_delivered) {
             let snapshot = Snapshot {
                 target: self.target.clone(),
                 collection: self.collection.clone(),
@@ -245,62 +245,62 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 resource_version,
                 gap: history.gap,
             };
-            let handed = self.hand_over(self.sink.snapshot(snapshot)).await?;
-            self.check(handed)?;
+            let result = self.await_sink(self.sink.snapshot(snapshot)).await?;
+            self.check(result)?;
         }
-        handing.session.accepted(receipt);
-        (handing.resume, handing.is_verifying) = (Vec::new(), false);
+        pipeline.session.accepted(receipt);
+        (pipeline.resume, pipeline.is_verifying) = (Vec::new(), false);
         self.cursor.send_modify(|cursor| cursor.gap = history.gap);
-        self.publish_cursor(handing);
+        self.publish_cursor(pipeline);
         self.progress.snapshot(left_out);
         self.progress.streaming();
-        self.report_adoption(handing).await
+        self.report_adoption(pipeline).await
     }
 
-    /// Passes on the session's news about owned objects.
-    pub(super) async fn report_adoption(&self, handing: &mut Delivering) -> Flow {
-        let Some(adoption) = handing.session.take_adoption() else {
+    /// Reports changes in controller ownership to the sink.
+    pub(super) async fn report_adoption(&self, pipeline: &mut Pipeline) -> Flow {
+        let Some(adoption) = pipeline.session.take_adoption() else {
             return Ok(());
         };
         if matches!(adoption, Adoption::Adopted(_)) {
             // The object's creation may still wait for its author, and without it there is no document to report.
-            Box::pin(self.all_accepted(handing)).await?;
+            Box::pin(self.all_accepted(pipeline)).await?;
         }
         let (target, collection) = (self.target.clone(), self.collection.clone());
         let sending = self.sink.adoption(target, collection, adoption);
         match self.cancel.run_until_cancelled(sending).await {
-            Some(handed) => self.check(handed),
-            None => Err(Ended::ForGood(WatchEnd::Stopped)),
+            Some(result) => self.check(result),
+            None => Err(Ended::Terminal(WatchEnd::Stopped)),
         }
     }
 
-    /// Waits until the sink has taken something, and shows when it takes nothing at all.
-    async fn hand_over<T>(&self, mut handover: BoxFuture<'_, T>) -> Flow<T> {
+    /// Waits for a call to the sink, and reports the watch as blocked while intake is paused.
+    async fn await_sink<T>(&self, mut handover: BoxFuture<'_, T>) -> Flow<T> {
         let before = self.progress.state();
-        let mut check = tokio::time::interval(INTAKE_CHECK);
-        let handed = loop {
+        let mut check = tokio::time::interval(INTAKE_POLL_INTERVAL);
+        let result = loop {
             tokio::select! {
                 biased;
                 () = self.cancel.cancelled() => {
                     self.metrics.event(EventOutcome::Shutdown);
-                    return Err(Ended::ForGood(WatchEnd::Stopped));
+                    return Err(Ended::Terminal(WatchEnd::Stopped));
                 }
-                handed = &mut handover => break handed,
+                result = &mut handover => break result,
                 _ = check.tick() => if self.sink.intake_paused() {
                     self.progress.paused((self.clock)().wall);
                 },
             }
         };
         self.progress.set(before);
-        Ok(handed)
+        Ok(result)
     }
 
-    fn check(&self, handed: Handover) -> Flow {
-        match handed {
+    fn check(&self, result: Handover) -> Flow {
+        match result {
             Handover::Accepted => Ok(()),
             Handover::Closed => {
                 self.metrics.event(EventOutcome::RouteFailed);
-                Err(Ended::ForGood(WatchEnd::BranchGone))
+                Err(Ended::Terminal(WatchEnd::BranchGone))
             }
         }
     }

@@ -16,9 +16,9 @@ use tokio::time::Instant;
 
 use super::classify::Classified;
 use super::connection::{CollectionApi, EventStream, HISTORY_SECONDS};
-use super::deliver::Delivering;
-use super::memory::Memory;
-use super::run::{CollectionWatch, Ended, Flow, SILENCE_MARGIN};
+use super::deliver::Pipeline;
+use super::memory::KnownObjects;
+use super::run::{CollectionWatch, Ended, Flow, IDLE_MARGIN};
 use super::session::{Receipt, WatchEvent};
 use crate::api_error::{ApiError, ApiErrorKind};
 use crate::checkpoint::{Checkpoint, ResumePoint};
@@ -29,7 +29,7 @@ const MAX_FAILURES: u32 = 3;
 /// How long a server that sheds load is waited for before its answers count as failures.
 const MAX_DELAY: Duration = Duration::from_secs(60);
 /// A stream that ends sooner than this was cut off.
-const SHORTEST_STREAM: Duration = Duration::from_secs(HISTORY_SECONDS as u64 - 1);
+const MIN_STREAM_DURATION: Duration = Duration::from_secs(HISTORY_SECONDS as u64 - 1);
 
 /// What the history means for the snapshot.
 #[derive(Debug, Clone, Copy, Default)]
@@ -78,7 +78,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// Delivers what happened before the snapshot of this receipt, and waits until it is accepted.
     pub(super) async fn read_history(
         &self,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
         receipt: &Receipt,
         resource_version: &str,
     ) -> Flow<HistoryOutcome> {
@@ -86,39 +86,39 @@ impl<A: CollectionApi> CollectionWatch<A> {
             return Ok(HistoryOutcome::default());
         };
         let until = resource_version.parse().ok();
-        let outcome = match handing.session.rewind() {
+        let outcome = match pipeline.session.rewind() {
             Some(cursor) => {
                 self.catch_up(
-                    handing,
+                    pipeline,
                     listed,
                     History::between(cursor.parse().ok(), until),
                 )
                 .await?
             }
-            None => self.recover_deletions(handing, listed, until).await?,
+            None => self.recover_deletions(pipeline, listed, until).await?,
         };
-        self.all_accepted(handing).await?;
+        self.all_accepted(pipeline).await?;
         Ok(outcome)
     }
 
     /// Processes events until the session has what the snapshot has.
     async fn catch_up(
         &self,
-        handing: &mut Delivering,
-        listed: &Memory,
+        pipeline: &mut Pipeline,
+        listed: &KnownObjects,
         mut history: History,
     ) -> Flow<HistoryOutcome> {
         let interrupted_at = self.cursor.borrow().at;
-        let mut different = handing.session.memory().differences(listed);
+        let mut different = pipeline.session.memory().differences(listed);
         while !different.is_empty()
             && let Some(event) = self
-                .next_in(&mut history, &self.collection, handing)
+                .next_in(&mut history, &self.collection, pipeline)
                 .await?
         {
             let id = self.identity(&event);
-            self.handle_live(handing, event).await?;
+            self.handle_live(pipeline, event).await?;
             match id {
-                Some(id) if handing.session.memory().agrees_with(listed, &id) => {
+                Some(id) if pipeline.session.memory().agrees_with(listed, &id) => {
                     different.remove(&id);
                 }
                 id => different.extend(id),
@@ -128,7 +128,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let mut vanished = different;
         vanished.retain(|id| !listed.contains(id));
         if history.is_expired && !vanished.is_empty() {
-            self.recover_latest_deletions(handing, listed, history, &mut vanished)
+            self.recover_latest_deletions(pipeline, listed, history, &mut vanished)
                 .await?;
         }
         Ok(HistoryOutcome {
@@ -138,11 +138,12 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Delivers the deletions in the part of an expired range that the server still has, such as those between its
-    /// restart and our reconnect. Other events are left out, because their authors would be credited with the gap's edits.
+    /// restart and our reconnect. Other events are left out, because their authors would be credited with the gap's
+    /// edits.
     async fn recover_latest_deletions(
         &self,
-        handing: &mut Delivering,
-        listed: &Memory,
+        pipeline: &mut Pipeline,
+        listed: &KnownObjects,
         expired: History,
         vanished: &mut BTreeSet<ResourceId>,
     ) -> Flow {
@@ -153,7 +154,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         while available - gone > 1 {
             let middle = gone.midpoint(available);
             let mut probe = range(middle);
-            self.next_in(&mut probe, &self.collection, handing).await?;
+            self.next_in(&mut probe, &self.collection, pipeline).await?;
             match probe {
                 History {
                     is_expired: true, ..
@@ -174,23 +175,23 @@ impl<A: CollectionApi> CollectionWatch<A> {
             },
         };
         let mut deletions = Deletions::new();
-        self.find_deletions(handing, &point, listed, range(available), &mut deletions)
+        self.find_deletions(pipeline, &point, listed, range(available), &mut deletions)
             .await?;
-        let memory = handing.session.memory();
+        let memory = pipeline.session.memory();
         deletions.retain(|id, (uid, ..)| memory.has_uid(id, uid.as_ref()) && vanished.remove(id));
-        self.deliver_deletions(handing, deletions).await
+        self.deliver_deletions(pipeline, deletions).await
     }
 
     /// Delivers the deletions since the checkpoints of earlier watches.
     async fn recover_deletions(
         &self,
-        handing: &mut Delivering,
-        listed: &Memory,
+        pipeline: &mut Pipeline,
+        listed: &KnownObjects,
         until: Option<u64>,
     ) -> Flow<HistoryOutcome> {
         let mut gaps = Vec::new();
         let mut deletions = Deletions::new();
-        for point in handing.resume.clone() {
+        for point in pipeline.resume.clone() {
             let checkpoint = &point.checkpoint;
             gaps.extend(checkpoint.gap);
             if checkpoint.objects == Some(listed.digest()) {
@@ -198,24 +199,24 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
             let history = History::between(checkpoint.published, until);
             if !self
-                .find_deletions(handing, &point, listed, history, &mut deletions)
+                .find_deletions(pipeline, &point, listed, history, &mut deletions)
                 .await?
             {
                 gaps.push(self.gap_since(checkpoint.at));
                 // The later part may still be there, and the journal may have the earlier one.
                 let history = History::between(checkpoint.accepted, until);
-                self.find_deletions(handing, &point, listed, history, &mut deletions)
+                self.find_deletions(pipeline, &point, listed, history, &mut deletions)
                     .await?;
             }
         }
-        self.deliver_deletions(handing, deletions).await?;
+        self.deliver_deletions(pipeline, deletions).await?;
         Ok(HistoryOutcome {
             is_delivered: false,
             gap: Gap::covering(gaps),
         })
     }
 
-    async fn deliver_deletions(&self, handing: &mut Delivering, deletions: Deletions) -> Flow {
+    async fn deliver_deletions(&self, pipeline: &mut Pipeline, deletions: Deletions) -> Flow {
         let mut deletions = Vec::from_iter(deletions.into_values());
         deletions
             .sort_by_key(|(_, delivery, _)| delivery.change.resource_version().parse::<u64>().ok());
@@ -226,7 +227,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             );
         }
         for (_, delivery, query) in deletions {
-            self.deliver(handing, delivery, query).await?;
+            self.deliver(pipeline, delivery, query).await?;
         }
         Ok(())
     }
@@ -234,15 +235,15 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// Adds the deletions of objects that the snapshot lacks. Returns whether the whole range was available.
     async fn find_deletions(
         &self,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
         point: &ResumePoint,
-        listed: &Memory,
+        listed: &KnownObjects,
         mut history: History,
         deletions: &mut Deletions,
     ) -> Flow<bool> {
         // Under a narrower selector than the checkpoint's, a relabel that was mirrored would look like a deletion.
         while let Some(event) = self
-            .next_in(&mut history, &point.collection, handing)
+            .next_in(&mut history, &point.collection, pipeline)
             .await?
         {
             let query = self.query(&event).map(Query::recovered);
@@ -256,7 +257,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             let is_deletion = (is_deleted || is_terminating)
                 && selects(&point.collection, &id, &value)
                 && selects(&self.collection, &id, &value);
-            match handing.session.classify(value) {
+            match pipeline.session.classify(value) {
                 Classified::Wanted(object) if is_deletion => {
                     let uid = object.uid().cloned();
                     if deletions.get(&id).is_some_and(|(known, ..)| *known == uid) {
@@ -296,15 +297,15 @@ impl<A: CollectionApi> CollectionWatch<A> {
         Ok(!history.is_unavailable)
     }
 
-    /// Returns the next event of an object under the selector `of` a collection, or `None` at the end of the range or once it is unavailable.
+    /// Returns the next object event under the selector of `of`, or `None` once the range is read or unavailable.
     async fn next_in(
         &self,
         history: &mut History,
         of: &Collection,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
     ) -> Flow<Option<WatchEvent>> {
         while history.read < history.until && !history.is_unavailable {
-            let ended = match self.next_of_stream(history, of, handing).await {
+            let ended = match self.next_of_stream(history, of, pipeline).await {
                 Ok(event) => {
                     let version = event.version().unwrap_or(history.read);
                     history.read = history.read.max(version);
@@ -319,7 +320,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 (Ended::Closed, Some((_, _, began))) if began < history.read => {}
                 // A server without bookmarks just has nothing more.
                 (Ended::Closed, Some((_, opened_at, _)))
-                    if opened_at.elapsed() >= SHORTEST_STREAM =>
+                    if opened_at.elapsed() >= MIN_STREAM_DURATION =>
                 {
                     break;
                 }
@@ -341,7 +342,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     history.is_unavailable = history.failures >= MAX_FAILURES;
                     self.wait(self.settings.reconnect_delay).await?;
                 }
-                (ended @ (Ended::ForGood(_) | Ended::ResyncWanted), _) => return Err(ended),
+                (ended @ (Ended::Terminal(_) | Ended::ResyncRequested), _) => return Err(ended),
             }
         }
         Ok(None)
@@ -351,19 +352,19 @@ impl<A: CollectionApi> CollectionWatch<A> {
         &self,
         history: &mut History,
         of: &Collection,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
     ) -> Flow<WatchEvent> {
         let (stream, ..) = match &mut history.stream {
             Some(open) => open,
             closed @ None => {
                 self.metrics.recovered(Recovery::History);
                 let stream = self
-                    .answer(self.api.history(history.read, &of.selector))
+                    .await_response(self.api.history(history.read, &of.selector))
                     .await?;
                 closed.insert((stream, Instant::now(), history.read))
             }
         };
-        self.next(stream, handing, SILENCE_MARGIN).await
+        self.next(stream, pipeline, IDLE_MARGIN).await
     }
 
     fn identity(&self, event: &WatchEvent) -> Option<ResourceId> {

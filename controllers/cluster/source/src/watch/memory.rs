@@ -8,7 +8,7 @@ use model::{DesiredObject, ObjectDigest, ResourceId, Uid};
 
 /// The last accepted state of each object. Deleted objects are removed, so it is no larger than the collection.
 #[derive(Debug, Default)]
-pub(super) struct Memory(HashMap<ResourceId, Known>);
+pub(super) struct KnownObjects(HashMap<ResourceId, Known>);
 
 /// The last accepted state of one object.
 #[derive(Debug, Clone, PartialEq)]
@@ -21,7 +21,7 @@ pub(super) enum Known {
         object: Option<Arc<DesiredObject>>,
     },
     /// Its removal, while the object itself still waits for finalizers.
-    RemovedObject { uid: Option<Uid> },
+    Terminating { uid: Option<Uid> },
 }
 
 impl Known {
@@ -35,7 +35,7 @@ impl Known {
     }
 }
 
-impl Memory {
+impl KnownObjects {
     /// Returns what was last accepted of an object.
     pub(super) fn get(&self, id: &ResourceId) -> Option<&Known> {
         self.0.get(id)
@@ -45,7 +45,7 @@ impl Memory {
     pub(super) fn state(&self, id: &ResourceId) -> Option<&DesiredObject> {
         match self.0.get(id)? {
             Known::Present { object, .. } => object.as_deref(),
-            Known::RemovedObject { .. } => None,
+            Known::Terminating { .. } => None,
         }
     }
 
@@ -55,7 +55,7 @@ impl Memory {
             Some(Known::Present { uid, digest, .. }) => {
                 uid.as_ref() == object.uid() && *digest == object.digest()
             }
-            Some(Known::RemovedObject { .. }) | None => false,
+            Some(Known::Terminating { .. }) | None => false,
         }
     }
 
@@ -68,14 +68,14 @@ impl Memory {
     pub(super) fn has_uid(&self, id: &ResourceId, wanted: Option<&Uid>) -> bool {
         match self.0.get(id) {
             Some(Known::Present { uid, .. }) => uid.as_ref() == wanted,
-            Some(Known::RemovedObject { .. }) | None => false,
+            Some(Known::Terminating { .. }) | None => false,
         }
     }
 
     /// Returns whether the removal of this UID was accepted already.
-    pub(super) fn is_going(&self, id: &ResourceId, uid: Option<&Uid>) -> bool {
+    pub(super) fn is_terminating(&self, id: &ResourceId, uid: Option<&Uid>) -> bool {
         match self.0.get(id) {
-            Some(Known::RemovedObject { uid: known }) => known.as_ref() == uid,
+            Some(Known::Terminating { uid: known }) => known.as_ref() == uid,
             Some(Known::Present { .. }) | None => false,
         }
     }
@@ -90,7 +90,7 @@ impl Memory {
     /// Where whole states are kept, the resourceVersion counts too: an applier may have reverted an edit in between.
     pub(super) fn agrees_with(&self, other: &Self, id: &ResourceId) -> bool {
         fn state<'a>(
-            memory: &'a Memory,
+            memory: &'a KnownObjects,
             id: &ResourceId,
         ) -> Option<(Option<&'a Uid>, ObjectDigest, Option<&'a str>)> {
             match memory.0.get(id)? {
@@ -103,7 +103,7 @@ impl Memory {
                     *digest,
                     object.as_deref().map(DesiredObject::resource_version),
                 )),
-                Known::RemovedObject { .. } => None,
+                Known::Terminating { .. } => None,
             }
         }
         state(self, id) == state(other, id)
@@ -122,7 +122,7 @@ impl Memory {
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         let hashes = self.0.iter().filter_map(|(id, known)| match known {
             Known::Present { uid, .. } => Some(hasher.hash_one((id, uid))),
-            Known::RemovedObject { .. } => None,
+            Known::Terminating { .. } => None,
         });
         hashes.fold(0, u64::wrapping_add)
     }
@@ -136,7 +136,7 @@ impl Memory {
     }
 }
 
-impl FromIterator<(ResourceId, Known)> for Memory {
+impl FromIterator<(ResourceId, Known)> for KnownObjects {
     fn from_iter<I: IntoIterator<Item = (ResourceId, Known)>>(entries: I) -> Self {
         Self(entries.into_iter().collect())
     }

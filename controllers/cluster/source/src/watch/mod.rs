@@ -3,7 +3,7 @@
 //! Start with [`session`], the pure state machine. [`memory`] records what was delivered, [`replay`] turns initial
 //! events into a snapshot, and [`classify`] classifies one object. [`run`] is the I/O loop, [`deliver`] its
 //! side towards the sink, and [`history`] reads what happened before a snapshot. [`connection`] is the only HTTP code,
-//! [`decode`] the reader of its responses, [`pace`] the reconnect backoff, [`progress`] the status for the status store,
+//! [`decode`] the reader of its responses, [`pace`] the reconnect backoff, [`progress`] the published status,
 //! [`cursor`] the position for the checkpoint, and [`author`] the attribution.
 
 mod appliers;

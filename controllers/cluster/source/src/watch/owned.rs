@@ -5,28 +5,33 @@ use std::collections::BTreeSet;
 use model::{Adoption, LeftOut, ResourceId};
 
 use super::classify::Classified;
-use super::memory::Memory;
+use super::memory::KnownObjects;
 
 #[derive(Debug, Default)]
 pub(super) struct Owned {
     /// The objects that were reported as owned.
     objects: BTreeSet<ResourceId>,
-    news: Option<Adoption>,
+    adoption: Option<Adoption>,
 }
 
 impl Owned {
     pub(super) fn listed(&mut self, objects: BTreeSet<ResourceId>) {
         self.objects.clone_from(&objects);
-        self.news = Some(Adoption::Listed(objects));
+        self.adoption = Some(Adoption::Listed(objects));
     }
 
     /// Notes a live event. An object that is created with its controller is not reported: controllers create many, and
     /// only one that was mirrored has lost something. A deletion releases nothing: the document stays, and the
     /// controller is likely to create the object again.
-    pub(super) fn see(&mut self, object: &Classified, is_deleted: bool, mirrored: &Memory) {
+    pub(super) fn record(
+        &mut self,
+        object: &Classified,
+        is_deleted: bool,
+        mirrored: &KnownObjects,
+    ) {
         let (id, is_owned) = match object {
             Classified::Wanted(object) => (object.id(), false),
-            Classified::RemovedObject { id, .. } => (id, false),
+            Classified::Terminating { id, .. } => (id, false),
             Classified::LeftOut {
                 id: Some(id),
                 reason,
@@ -36,14 +41,14 @@ impl Owned {
         };
         if is_owned {
             if !is_deleted && mirrored.contains(id) && self.objects.insert(id.clone()) {
-                self.news = Some(Adoption::Adopted(id.clone()));
+                self.adoption = Some(Adoption::Adopted(id.clone()));
             }
         } else if self.objects.remove(id) {
-            self.news = Some(Adoption::Released(id.clone()));
+            self.adoption = Some(Adoption::Released(id.clone()));
         }
     }
 
-    pub(super) fn take_news(&mut self) -> Option<Adoption> {
-        self.news.take()
+    pub(super) fn take_adoption(&mut self) -> Option<Adoption> {
+        self.adoption.take()
     }
 }

@@ -3,8 +3,8 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-/// The longest that a server can ask a watch to wait.
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
+/// The cap on a server's `Retry-After`.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Returns `delay`, doubled for each failure in a row after the first.
@@ -12,30 +12,27 @@ pub(super) fn backoff(delay: Duration, failures: u32) -> Duration {
     model::time::backoff(delay, MAX_BACKOFF, failures.saturating_sub(1))
 }
 
-/// Spreads `delay` over three quarters to five quarters of itself, so that watches that broke together do
-/// not come back together. `jitter` is between 0 and 1.
-pub(super) fn spread(delay: Duration, jitter: f64) -> Duration {
+/// Scales `delay` to 75-125%, so that watches that failed together do not reconnect together. `jitter` is in 0..=1.
+pub(super) fn with_jitter(delay: Duration, jitter: f64) -> Duration {
     delay.mul_f64(0.75 + 0.5 * jitter.clamp(0.0, 1.0))
 }
 
 /// Returns how long to wait after an error; the server may ask for more than the usual delay.
-pub(super) fn after_error(delay: Duration, jitter: f64, asked: Option<Duration>) -> Duration {
-    let asked = asked.unwrap_or_default().min(LONGEST_WAIT);
-    spread(delay, jitter).max(asked)
+pub(super) fn after_error(delay: Duration, jitter: f64, retry_after: Option<Duration>) -> Duration {
+    let retry_after = retry_after.unwrap_or_default().min(MAX_RETRY_AFTER);
+    with_jitter(delay, jitter).max(retry_after)
 }
 
-/// Returns how long to wait after the server ended a stream that lasted `lasted`: it does that regularly, so
-/// there is nothing to wait for unless it happens at once.
+/// Returns the delay after the server closed a stream. That is routine, so only a short-lived stream causes one.
 pub(super) fn after_close(delay: Duration, jitter: f64, lasted: Duration) -> Duration {
     if lasted >= delay {
         Duration::ZERO
     } else {
-        spread(delay, jitter)
+        with_jitter(delay, jitter)
     }
 }
 
-/// Returns a number between 0 and 1 that differs between watches and between their attempts, and is the same
-/// whenever both are.
+/// Returns a pseudo-random number in 0..=1, determined by the watch and the attempt.
 pub(super) fn jitter(of: impl Hash, attempt: u64) -> f64 {
     let mut hasher = DefaultHasher::new();
     (of, attempt).hash(&mut hasher);
@@ -51,12 +48,12 @@ mod tests {
 
     #[test]
     fn reconnect_delays_are_jittered_and_honour_retry_after() {
-        assert_eq!(spread(DELAY, 0.0), Duration::from_millis(1500));
-        assert_eq!(spread(DELAY, 1.0), Duration::from_millis(2500));
-        let asked = Some(Duration::from_secs(9));
-        assert_eq!(after_error(DELAY, 0.5, asked), Duration::from_secs(9));
+        assert_eq!(with_jitter(DELAY, 0.0), Duration::from_millis(1500));
+        assert_eq!(with_jitter(DELAY, 1.0), Duration::from_millis(2500));
+        let retry_after = Some(Duration::from_secs(9));
+        assert_eq!(after_error(DELAY, 0.5, retry_after), Duration::from_secs(9));
         let too_long = Some(Duration::from_secs(9_000));
-        assert_eq!(after_error(DELAY, 0.5, too_long), LONGEST_WAIT);
+        assert_eq!(after_error(DELAY, 0.5, too_long), MAX_RETRY_AFTER);
         assert_eq!(after_error(DELAY, 0.5, None), DELAY);
         assert_eq!(after_close(DELAY, 0.5, DELAY), Duration::ZERO);
         assert_eq!(after_close(DELAY, 0.5, Duration::ZERO), DELAY);

@@ -9,9 +9,8 @@ use tokio::sync::{Notify, watch};
 
 use crate::api_error::{ApiError, ApiErrorKind};
 
-/// Initial events are reported in steps of this many, so that a large collection does not wake everybody
-/// for each object.
-const STEP: usize = 200;
+/// Replay progress is published once per this many objects, to limit wakeups.
+const REPORT_EVERY: usize = 200;
 
 /// The targets with a watch whose status changed since the source actor last looked.
 #[derive(Debug, Default)]
@@ -56,16 +55,16 @@ impl Progress {
         }
     }
 
-    /// Returns the side that is read.
+    /// Subscribes to the status.
     pub(crate) fn reader(&self) -> watch::Receiver<StreamView> {
         self.view.subscribe()
     }
 
-    /// Reports that so many initial events have arrived.
+    /// Reports the number of initial events received.
     pub(super) fn replaying(&self, received: usize) {
         // A retry that has received nothing yet is no progress.
         let is_retry = received == 0 && matches!(self.state(), StreamState::Blocked { .. });
-        if received.is_multiple_of(STEP) && !is_retry {
+        if received.is_multiple_of(REPORT_EVERY) && !is_retry {
             self.set(StreamState::Replaying { received });
         }
     }
@@ -96,7 +95,7 @@ impl Progress {
         self.blocked(reason, &api_error.message, now);
     }
 
-    /// Reports that the branch takes nothing in at the moment.
+    /// Reports that the branch has paused intake.
     pub(super) fn paused(&self, now: Millis) {
         let message = "the branch accepts no changes until it can publish again";
         self.blocked("BranchIntakePaused", message, now);

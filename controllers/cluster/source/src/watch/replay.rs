@@ -9,7 +9,7 @@ use std::sync::Arc;
 use model::{DesiredObject, LeftOut, ResourceId, Uid};
 
 use super::classify::Classified;
-use super::memory::{Known, Memory};
+use super::memory::{Known, KnownObjects};
 
 /// The initial events so far.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ pub(super) struct Replay {
 #[derive(Debug)]
 enum Replayed {
     Wanted(Arc<DesiredObject>),
-    RemovedObject { uid: Option<Uid> },
+    Terminating { uid: Option<Uid> },
     LeftOut(LeftOut),
 }
 
@@ -49,16 +49,16 @@ pub(crate) struct ObjectSet {
 }
 
 impl Replay {
-    /// Records an object that is there.
-    pub(super) fn see(&mut self, judged: Classified) {
+    /// Records an `ADDED` or `MODIFIED` event.
+    pub(super) fn record(&mut self, classified: Classified) {
         self.received += 1;
-        match judged {
+        match classified {
             Classified::Wanted(object) => {
                 let id = object.id().clone();
                 self.removals.remove(&id);
                 self.objects.insert(id, Replayed::Wanted(object));
             }
-            Classified::RemovedObject {
+            Classified::Terminating {
                 id,
                 uid,
                 resource_version,
@@ -66,9 +66,9 @@ impl Replay {
             } => {
                 let before = self
                     .objects
-                    .insert(id.clone(), Replayed::RemovedObject { uid: uid.clone() });
+                    .insert(id.clone(), Replayed::Terminating { uid: uid.clone() });
                 if matches!(before, Some(Replayed::Wanted(_))) {
-                    let known = Some(Known::RemovedObject { uid });
+                    let known = Some(Known::Terminating { uid });
                     self.note_removal(id, resource_version, known);
                 }
             }
@@ -84,14 +84,14 @@ impl Replay {
         }
     }
 
-    /// Records the end of an object.
-    pub(super) fn see_deleted(&mut self, judged: Classified) {
-        let (id, resource_version) = match judged {
+    /// Records a `DELETED` event.
+    pub(super) fn record_deleted(&mut self, classified: Classified) {
+        let (id, resource_version) = match classified {
             Classified::Wanted(object) => {
                 let resource_version = object.resource_version().to_owned();
                 (object.id().clone(), resource_version)
             }
-            Classified::RemovedObject {
+            Classified::Terminating {
                 id,
                 resource_version,
                 ..
@@ -104,7 +104,7 @@ impl Replay {
             Classified::LeftOut { id: None, .. } => return,
         };
         match self.objects.remove(&id) {
-            Some(Replayed::Wanted(_) | Replayed::RemovedObject { .. }) => {
+            Some(Replayed::Wanted(_) | Replayed::Terminating { .. }) => {
                 self.note_removal(id, resource_version, None);
             }
             Some(Replayed::LeftOut(_)) | None => {}
@@ -133,9 +133,12 @@ impl Replay {
         owned.map(|(id, _)| id.clone()).collect()
     }
 
-    /// Adds everything up. `before` is what was remembered until now; it stays true of an object that still
-    /// waits for its finalizers, and of one whose document stays as it is.
-    pub(super) fn finish(self, before: &Memory) -> (ObjectSet, Memory, Vec<SeenRemoval>) {
+    /// Builds the snapshot. Entries of `before` are kept for objects that still wait for finalizers, and for left-out
+    /// objects whose documents are protected.
+    pub(super) fn finish(
+        self,
+        before: &KnownObjects,
+    ) -> (ObjectSet, KnownObjects, Vec<SeenRemoval>) {
         let mut set = ObjectSet::default();
         let mut known = Vec::new();
         if self.nameless > 0 {
@@ -147,10 +150,10 @@ impl Replay {
                     known.push((id, Known::present(&object)));
                     set.objects.push(object);
                 }
-                Replayed::RemovedObject { uid } if before.is_going(&id, uid.as_ref()) => {
-                    known.push((id, Known::RemovedObject { uid }));
+                Replayed::Terminating { uid } if before.is_terminating(&id, uid.as_ref()) => {
+                    known.push((id, Known::Terminating { uid }));
                 }
-                Replayed::RemovedObject { .. } => {}
+                Replayed::Terminating { .. } => {}
                 Replayed::LeftOut(reason) => {
                     let name = reason_name(&reason).to_owned();
                     *set.left_out.entry(name).or_default() += 1;
@@ -167,7 +170,7 @@ impl Replay {
     }
 }
 
-/// The name under which the status store counts objects that are left out.
+/// The key under which a stream's status counts left-out objects.
 fn reason_name(reason: &LeftOut) -> &'static str {
     match reason {
         LeftOut::ClusterGenerated { .. } => "cluster_generated",

@@ -15,11 +15,11 @@ use tokio_util::sync::CancellationToken;
 use super::author::AuthorResolver;
 use super::connection::{CollectionApi, EventStream};
 use super::cursor::Cursor;
-use super::deliver::Delivering;
+use super::deliver::Pipeline;
 use super::initial_events;
 use super::pace;
 use super::progress::Progress;
-use super::session::{Opening, Session, Skip, Step, WatchEvent};
+use super::session::{Session, Skip, StartFrom, Step, WatchEvent};
 use crate::actor::Clock;
 use crate::api_error::{ApiError, ApiErrorKind};
 use crate::appliers::Detecting;
@@ -28,8 +28,8 @@ use crate::metrics::{EventOutcome, Recovery, SessionEnd, WatchMetrics};
 use crate::settings::Settings;
 use crate::sink::Sink;
 
-/// How much longer than agreed a connection may stay silent before it is taken for dead.
-pub(super) const SILENCE_MARGIN: Duration = Duration::from_secs(15);
+/// How long past its timeout a connection may stay idle before it counts as dead.
+pub(super) const IDLE_MARGIN: Duration = Duration::from_secs(15);
 /// A warning is logged at the third failure in a row, and at every tenth after it.
 const WARN_AT_FAILURE: u32 = 3;
 
@@ -57,7 +57,7 @@ pub(crate) struct CollectionWatch<A> {
     pub(crate) cancel: CancellationToken,
 }
 
-/// Why a watch ended for good.
+/// Why a watch ended without reconnecting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WatchEnd {
     /// It was cancelled.
@@ -69,10 +69,10 @@ pub(crate) enum WatchEnd {
 /// Why one connection ended.
 #[derive(Debug)]
 pub(super) enum Ended {
-    ForGood(WatchEnd),
+    Terminal(WatchEnd),
     /// The server ended the stream, or the connection broke.
     Closed,
-    ResyncWanted,
+    ResyncRequested,
     ApiError(ApiError),
 }
 
@@ -82,22 +82,22 @@ impl From<ApiError> for Ended {
     }
 }
 
-/// How the state is observed where there is nothing to resume from.
+/// How the current state is read when there is no cursor to resume from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Observation {
+enum ReplayMode {
     InitialEvents,
     /// The streaming list of this collection failed.
     List,
 }
 
-/// Ends the connection when it is an error, and goes on when it is not.
+/// The result of a step; an error ends the connection.
 pub(super) type Flow<T = ()> = Result<T, Ended>;
 
 /// The reconnection state of a watch, which its session does not track.
 #[derive(Debug)]
-struct Position {
-    observation: Observation,
-    /// Why the next replay is made.
+struct RetryState {
+    replay_mode: ReplayMode,
+    /// The cause of the next replay, for metrics.
     recovery: Recovery,
     attempt: u64,
     /// Failed connections in a row.
@@ -118,16 +118,16 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let session = Session::new(Arc::clone(&self.served))
             .wildcard_only(self.wildcard_only)
             .shared(self.appliers.is_shared);
-        let mut handing = Delivering::new(session, resume);
-        handing.detecting = detecting;
-        let end = self.reconnect(&mut handing).await;
-        self.publish_last_cursor(&handing);
+        let mut pipeline = Pipeline::new(session, resume);
+        pipeline.detecting = detecting;
+        let end = self.reconnect(&mut pipeline).await;
+        self.publish_last_cursor(&pipeline);
         end
     }
 
-    async fn reconnect(&self, handing: &mut Delivering) -> WatchEnd {
-        let mut course = Position {
-            observation: Observation::InitialEvents,
+    async fn reconnect(&self, pipeline: &mut Pipeline) -> WatchEnd {
+        let mut retry = RetryState {
+            replay_mode: ReplayMode::InitialEvents,
             recovery: Recovery::Replay,
             attempt: 0,
             failures: 0,
@@ -135,18 +135,18 @@ impl<A: CollectionApi> CollectionWatch<A> {
         };
         loop {
             let opened_at = Instant::now();
-            let opening = handing.session.opening();
-            let Err(mut ended) = self.attend(handing, &mut course).await;
+            let start_from = pipeline.session.start_from();
+            let Err(mut ended) = self.run_connection(pipeline, &mut retry).await;
             // Where the next stream begins depends on what is accepted.
-            if let Err(end) = Box::pin(self.all_accepted(handing)).await {
+            if let Err(end) = Box::pin(self.all_accepted(pipeline)).await {
                 ended = end;
             }
-            // The list that replaces a refused initial stream is no failure.
-            handing.detecting.take_if(|_| course.attempt > 0 || !matches!(ended, Ended::ApiError(ref it) if it.kind == ApiErrorKind::StreamingUnsupported));
+            // Falling back to LIST on the first attempt does not count as a failure.
+            pipeline.detecting.take_if(|_| retry.attempt > 0 || !matches!(ended, Ended::ApiError(ref it) if it.kind == ApiErrorKind::StreamingUnsupported));
             let lasted = opened_at.elapsed();
-            course.attempt += 1;
-            course.recovery = Recovery::Replay;
-            let wait = match self.settle(handing, &mut course, ended, &opening, lasted) {
+            retry.attempt += 1;
+            retry.recovery = Recovery::Replay;
+            let wait = match self.on_disconnect(pipeline, &mut retry, ended, &start_from, lasted) {
                 Ok(wait) => wait,
                 Err(end) => return end,
             };
@@ -157,28 +157,28 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Handles the end of a connection and returns the delay before the next one.
-    fn settle(
+    fn on_disconnect(
         &self,
-        handing: &mut Delivering,
-        course: &mut Position,
+        pipeline: &mut Pipeline,
+        retry: &mut RetryState,
         ended: Ended,
-        opening: &Opening,
+        start_from: &StartFrom,
         lasted: Duration,
     ) -> Result<Duration, WatchEnd> {
-        let session = &mut handing.session;
-        let jitter = pace::jitter((&self.target, &self.collection), course.attempt);
+        let session = &mut pipeline.session;
+        let jitter = pace::jitter((&self.target, &self.collection), retry.attempt);
         let delay = self.settings.reconnect_delay;
-        let resumed = *opening != Opening::Replay;
-        let was_healthy = course
+        let resumed = *start_from != StartFrom::Replay;
+        let was_healthy = retry
             .connected_at
             .take()
             .is_some_and(|at| at.elapsed() >= delay)
             && self.progress.state() == StreamState::Streaming;
         if was_healthy {
-            course.failures = 0;
+            retry.failures = 0;
         }
         match ended {
-            Ended::ForGood(end) => {
+            Ended::Terminal(end) => {
                 self.metrics.session_ended(SessionEnd::Stopped);
                 Err(end)
             }
@@ -187,15 +187,15 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 session.disconnected();
                 Ok(pace::after_close(delay, jitter, lasted))
             }
-            Ended::ResyncWanted => {
+            Ended::ResyncRequested => {
                 self.metrics.session_ended(SessionEnd::Stopped);
                 session.restart();
-                handing.is_verifying = false;
-                course.recovery = Recovery::TypeReconcile;
+                pipeline.is_verifying = false;
+                retry.recovery = Recovery::TypeReconcile;
                 Ok(Duration::ZERO)
             }
-            Ended::ApiError(api_error) => Ok(match (api_error.kind, session.opening()) {
-                (ApiErrorKind::Expired, Opening::Resume { .. }) => {
+            Ended::ApiError(api_error) => Ok(match (api_error.kind, session.start_from()) {
+                (ApiErrorKind::Expired, StartFrom::Resume { .. }) => {
                     self.metrics.session_ended(SessionEnd::Expired);
                     session.restart();
                     // A replay that expires as soon as it is complete would otherwise spin.
@@ -206,34 +206,34 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     ApiErrorKind::StreamingUnsupported
                     | ApiErrorKind::Expired
                     | ApiErrorKind::Unavailable,
-                    Opening::Replay,
-                ) if course.observation == Observation::InitialEvents => {
-                    if course.failures == 0 {
+                    StartFrom::Replay,
+                ) if retry.replay_mode == ReplayMode::InitialEvents => {
+                    if retry.failures == 0 {
                         tracing::info!(
                             git_target = %self.target, collection = %self.collection, error = %api_error,
                             "streaming list failed; falling back to LIST and watch"
                         );
                     }
                     session.restart();
-                    course.observation = Observation::List;
+                    retry.replay_mode = ReplayMode::List;
                     Duration::ZERO
                 }
                 (_, next) => {
-                    if next == Opening::Replay {
-                        // LIST does no better, so the streaming list was not at fault.
-                        course.observation = Observation::InitialEvents;
+                    if next == StartFrom::Replay {
+                        // LIST failed too, so try the streaming list again.
+                        retry.replay_mode = ReplayMode::InitialEvents;
                     }
-                    course.failures = course.failures.saturating_add(1);
-                    self.report_failure(&api_error, course.failures, was_healthy);
+                    retry.failures = retry.failures.saturating_add(1);
+                    self.report_failure(&api_error, retry.failures, was_healthy);
                     session.disconnected();
-                    // The server may come back from a backup, where the cursor means something else, before the next
-                    // attempt. One that only sheds load is spared the list.
-                    if next != Opening::Replay && api_error.retry_after.is_none() {
+                    // A restore from backup before the next attempt would invalidate the cursor, so verify it with a
+                    // replay. Skip that if the server is only shedding load.
+                    if next != StartFrom::Replay && api_error.retry_after.is_none() {
                         session.restart();
-                        handing.is_verifying = true;
+                        pipeline.is_verifying = true;
                     }
                     pace::after_error(
-                        pace::backoff(delay, course.failures),
+                        pace::backoff(delay, retry.failures),
                         jitter,
                         api_error.retry_after,
                     )
@@ -263,58 +263,64 @@ impl<A: CollectionApi> CollectionWatch<A> {
     pub(super) async fn wait(&self, time: Duration) -> Flow {
         tokio::select! {
             biased;
-            () = self.stop.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
+            () = self.stop.cancelled() => Err(Ended::Terminal(WatchEnd::Stopped)),
             () = tokio::time::sleep(time) => Ok(()),
         }
     }
 
-    /// Opens one stream and works through it until it ends.
-    async fn attend(&self, handing: &mut Delivering, course: &mut Position) -> Flow<Infallible> {
+    /// Opens one stream and processes its events until it ends.
+    async fn run_connection(
+        &self,
+        pipeline: &mut Pipeline,
+        retry: &mut RetryState,
+    ) -> Flow<Infallible> {
         let started = Instant::now();
-        match (handing.session.opening(), course.observation) {
-            (Opening::Resume { .. }, _) => self.metrics.recovered(Recovery::CursorResume),
-            (Opening::Replay, Observation::InitialEvents) => {
-                self.metrics.recovered(course.recovery);
+        match (pipeline.session.start_from(), retry.replay_mode) {
+            (StartFrom::Resume { .. }, _) => self.metrics.recovered(Recovery::CursorResume),
+            (StartFrom::Replay, ReplayMode::InitialEvents) => {
+                self.metrics.recovered(retry.recovery);
             }
-            (Opening::Replay, Observation::List) => {
+            (StartFrom::Replay, ReplayMode::List) => {
                 self.metrics.recovered(Recovery::ListFallback);
-                Box::pin(self.observe_by_list(handing, started)).await?;
+                Box::pin(self.replay_by_list(pipeline, started)).await?;
             }
         }
-        let opening = match (handing.session.opening(), course.observation) {
+        let start_from = match (pipeline.session.start_from(), retry.replay_mode) {
             // The list had no resourceVersion, so the watch starts at the present.
-            (Opening::Replay, Observation::List) => Opening::Resume {
+            (StartFrom::Replay, ReplayMode::List) => StartFrom::Resume {
                 resource_version: String::new(),
             },
-            (opening, _) => opening,
+            (start_from, _) => start_from,
         };
-        let mut stream = self.answer(self.api.watch(opening.clone())).await?;
-        course.connected_at = Some(Instant::now());
-        match opening {
-            Opening::Replay => {
+        let mut stream = self
+            .await_response(self.api.watch(start_from.clone()))
+            .await?;
+        retry.connected_at = Some(Instant::now());
+        match start_from {
+            StartFrom::Replay => {
                 stream = initial_events::bounded(stream);
                 self.progress.replaying(0);
             }
-            Opening::Resume { .. } => self.progress.streaming(),
+            StartFrom::Resume { .. } => self.progress.streaming(),
         }
-        let silence = self.settings.session_limit + SILENCE_MARGIN;
+        let idle_timeout = self.settings.session_limit + IDLE_MARGIN;
         loop {
-            let event = self.next(&mut stream, handing, silence).await?;
+            let event = self.next(&mut stream, pipeline, idle_timeout).await?;
             let began = Instant::now();
-            Box::pin(self.handle(handing, event, started)).await?;
+            Box::pin(self.handle(pipeline, event, started)).await?;
             self.metrics.handled(began.elapsed());
         }
     }
 
     /// Reads the whole collection page by page, as if its objects were initial events. The stream that is
     /// opened next goes on from the version of the list, so nothing that happens meanwhile is missed.
-    async fn observe_by_list(&self, handing: &mut Delivering, started: Instant) -> Flow {
+    async fn replay_by_list(&self, pipeline: &mut Pipeline, started: Instant) -> Flow {
         self.progress.replaying(0);
         let mut after = None;
         loop {
-            let page = self.answer(self.api.list(after)).await?;
+            let page = self.await_response(self.api.list(after)).await?;
             for object in page.objects {
-                self.handle(handing, WatchEvent::Added(object), started)
+                self.handle(pipeline, WatchEvent::Added(object), started)
                     .await?;
             }
             let Some(next) = page.next else {
@@ -322,19 +328,22 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     resource_version: page.resource_version,
                     ends_initial_events: true,
                 };
-                return self.handle(handing, end, started).await;
+                return self.handle(pipeline, end, started).await;
             };
             after = Some(next);
         }
     }
 
-    /// Waits for the first byte of an answer.
-    pub(super) async fn answer<T>(&self, call: BoxFuture<'_, Result<T, ApiError>>) -> Flow<T> {
+    /// Waits for the first byte of a response.
+    pub(super) async fn await_response<T>(
+        &self,
+        call: BoxFuture<'_, Result<T, ApiError>>,
+    ) -> Flow<T> {
         tokio::select! {
             biased;
-            () = self.stop.cancelled() => Err(Ended::ForGood(WatchEnd::Stopped)),
-            answer = tokio::time::timeout(self.settings.answer_limit, call) => match answer {
-                Ok(answer) => Ok(answer?),
+            () = self.stop.cancelled() => Err(Ended::Terminal(WatchEnd::Stopped)),
+            response = tokio::time::timeout(self.settings.answer_limit, call) => match response {
+                Ok(response) => Ok(response?),
                 Err(_) => Err(ApiError::unavailable("the API server did not answer in time").into()),
             }
         }
@@ -344,80 +353,80 @@ impl<A: CollectionApi> CollectionWatch<A> {
     pub(super) async fn next(
         &self,
         stream: &mut EventStream,
-        handing: &mut Delivering,
-        silence: Duration,
+        pipeline: &mut Pipeline,
+        idle_timeout: Duration,
     ) -> Flow<WatchEvent> {
         loop {
             tokio::select! {
                 biased;
-                () = self.stop.cancelled() => return Err(Ended::ForGood(WatchEnd::Stopped)),
-                Some(handed) = handing.in_flight.next() => self.conclude(handing, handed)?,
-                Some(held) = handing.held.next() => Box::pin(self.send(handing, held)).await?,
-                event = tokio::time::timeout(silence, stream.next()) => return match event {
+                () = self.stop.cancelled() => return Err(Ended::Terminal(WatchEnd::Stopped)),
+                Some(result) = pipeline.in_flight.next() => self.on_handover(pipeline, result)?,
+                Some(held) = pipeline.held.next() => Box::pin(self.send(pipeline, held)).await?,
+                event = tokio::time::timeout(idle_timeout, stream.next()) => return match event {
                     Ok(Some(event)) => Ok(event?),
                     Ok(None) => Err(Ended::Closed),
                     Err(_) => Err(ApiError::unavailable("the connection to the API server went silent").into()),
                 },
-                () = self.resync.notified() => return Err(Ended::ResyncWanted),
+                () = self.resync.notified() => return Err(Ended::ResyncRequested),
             }
         }
     }
 
-    async fn handle(&self, handing: &mut Delivering, event: WatchEvent, started: Instant) -> Flow {
+    async fn handle(&self, pipeline: &mut Pipeline, event: WatchEvent, started: Instant) -> Flow {
         let Some(Step::Snapshot {
             mut set,
             resource_version,
             receipt,
-        }) = self.handle_live(handing, event).await?
+        }) = self.handle_live(pipeline, event).await?
         else {
             return Ok(());
         };
         Box::pin(self.mark_other_appliers(&mut set)).await?;
-        if let Some(detecting) = handing.detecting.take() {
+        if let Some(detecting) = pipeline.detecting.take() {
             let has_marks = set.objects.iter().any(|object| object.applier().is_some());
             let finished = self.stop.run_until_cancelled(detecting.finish(has_marks));
             Box::pin(finished)
                 .await
-                .ok_or(Ended::ForGood(WatchEnd::Stopped))?;
+                .ok_or(Ended::Terminal(WatchEnd::Stopped))?;
         }
-        let history = Box::pin(self.read_history(handing, &receipt, &resource_version)).await?;
-        self.deliver_snapshot(handing, set, resource_version, receipt, history)
+        let history = Box::pin(self.read_history(pipeline, &receipt, &resource_version)).await?;
+        self.deliver_snapshot(pipeline, set, resource_version, receipt, history)
             .await?;
         self.metrics.replayed(started.elapsed());
-        while let Some((change, receipt)) = handing.session.next_deferred() {
-            self.deliver_received(handing, change, None, receipt)
+        while let Some((change, receipt)) = pipeline.session.next_deferred() {
+            self.deliver_received(pipeline, change, None, receipt)
                 .await?;
         }
-        self.publish_cursor(handing);
+        self.publish_cursor(pipeline);
         Ok(())
     }
 
     /// Feeds the session an event and delivers its change. Returns the step if it is a snapshot.
     pub(super) async fn handle_live(
         &self,
-        handing: &mut Delivering,
+        pipeline: &mut Pipeline,
         event: WatchEvent,
     ) -> Flow<Option<Step>> {
         let query = self.query(&event);
-        match handing.session.on_event(event) {
+        match pipeline.session.on_event(event) {
             Step::Collected { received } => self.progress.replaying(received),
             Step::Skipped(skip) => {
                 self.metrics.event(outcome(skip));
-                self.notice_applier(handing.session.take_skipped_owner())
+                self.notice_applier(pipeline.session.take_skipped_owner())
                     .await?;
-                self.publish_cursor(handing);
+                self.publish_cursor(pipeline);
             }
             Step::Deliver(change, receipt) => {
-                self.deliver_received(handing, change, query, receipt)
+                self.deliver_received(pipeline, change, query, receipt)
                     .await?;
             }
             snapshot @ Step::Snapshot { .. } => return Ok(Some(snapshot)),
         }
-        self.report_adoption(handing).await?;
+        self.report_adoption(pipeline).await?;
         Ok(None)
     }
 
-    /// Takes from an event what is needed to find its author.
+    /// Builds the attribution query for an event.
     pub(super) fn query(&self, event: &WatchEvent) -> Option<attribution::Query> {
         let has_selector = !self.collection.selector.selects_all();
         self.author.query(event, has_selector, (self.clock)().wall)

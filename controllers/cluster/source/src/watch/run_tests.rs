@@ -24,7 +24,7 @@ use super::connection::{CollectionApi, EventStream, Page};
 use super::cursor::Cursor;
 use super::progress::Progress;
 use super::run::{CollectionWatch, WatchEnd};
-use super::session::{Opening, WatchEvent};
+use super::session::{StartFrom, WatchEvent};
 use crate::api_error::ApiError;
 use crate::checkpoint::ResumePoint;
 use crate::metrics::Metrics;
@@ -47,9 +47,9 @@ enum Answer {
     History(Vec<WatchEvent>),
 }
 
-/// An API server that answers by the script and notes what it is asked. Behind the script it is silent.
+/// A fake API server that plays scripted responses and records requests. After the script, requests hang.
 #[derive(Clone, Default)]
-struct Script {
+struct ScriptedApi {
     answers: Arc<Mutex<VecDeque<Answer>>>,
     requests: Arc<Mutex<Vec<String>>>,
     /// Answers the history requests that have no `Answer::History`.
@@ -59,7 +59,7 @@ struct Script {
 /// The oldest resourceVersion that a watch cache answers for, and its events.
 type Cache = (u64, Vec<WatchEvent>);
 
-impl Script {
+impl ScriptedApi {
     fn next(&self, request: String) -> Option<Answer> {
         self.requests.lock().unwrap().push(request);
         self.answers.lock().unwrap().pop_front()
@@ -70,11 +70,11 @@ impl Script {
     }
 }
 
-impl CollectionApi for Script {
-    fn watch(&self, opening: Opening) -> BoxFuture<'_, Result<EventStream, ApiError>> {
-        let request = match opening {
-            Opening::Replay => "replay".to_owned(),
-            Opening::Resume { resource_version } => format!("resume {resource_version}"),
+impl CollectionApi for ScriptedApi {
+    fn watch(&self, start_from: StartFrom) -> BoxFuture<'_, Result<EventStream, ApiError>> {
+        let request = match start_from {
+            StartFrom::Replay => "replay".to_owned(),
+            StartFrom::Resume { resource_version } => format!("resume {resource_version}"),
         };
         let events = |events: Vec<WatchEvent>| stream::iter(events.into_iter().map(Ok));
         let answer = match self.next(request) {
@@ -139,9 +139,9 @@ impl CollectionApi for Script {
     }
 }
 
-/// A branch that tells what it is given.
-struct Branch {
-    told: mpsc::UnboundedSender<String>,
+/// A sink that records its deliveries.
+struct RecordingSink {
+    received: mpsc::UnboundedSender<String>,
     paused: AtomicBool,
     resumed: Notify,
     closed: AtomicBool,
@@ -149,7 +149,7 @@ struct Branch {
     waiting: Mutex<Option<Vec<oneshot::Sender<()>>>>,
 }
 
-impl Branch {
+impl RecordingSink {
     async fn take(&self, what: String) -> Handover {
         while self.paused.load(Ordering::SeqCst) {
             self.resumed.notified().await;
@@ -157,12 +157,12 @@ impl Branch {
         if self.closed.load(Ordering::SeqCst) {
             return Handover::Closed;
         }
-        self.told.send(what).unwrap();
+        self.received.send(what).unwrap();
         Handover::Accepted
     }
 }
 
-impl Sink for Branch {
+impl Sink for RecordingSink {
     fn offer(&self, delivery: Delivery) -> BoxFuture<'_, Handover> {
         let id = delivery.object_id().name.to_string();
         let what = match &delivery.change {
@@ -181,16 +181,16 @@ impl Sink for Branch {
 
     fn enqueue(&self, delivery: Delivery) -> BoxFuture<'_, Acceptance> {
         async move {
-            let handed = self.offer(delivery).await;
+            let result = self.offer(delivery).await;
             let mut waiting = self.waiting.lock().unwrap();
             let Some(waiting) = waiting.as_mut() else {
-                return Acceptance::of(future::ready(handed));
+                return Acceptance::of(future::ready(result));
             };
             let (accept, accepted) = oneshot::channel();
             waiting.push(accept);
             Acceptance::of(async move {
                 accepted.await.unwrap();
-                handed
+                result
             })
         }
         .boxed()
@@ -217,11 +217,11 @@ impl Sink for Branch {
     }
 }
 
-/// A running watch, and everything that a test looks at.
-struct Bench {
-    api: Script,
-    branch: Arc<Branch>,
-    told: mpsc::UnboundedReceiver<String>,
+/// A running watch with its fakes and outputs.
+struct WatchFixture {
+    api: ScriptedApi,
+    branch: Arc<RecordingSink>,
+    received: mpsc::UnboundedReceiver<String>,
     view: watch::Receiver<StreamView>,
     cursor: watch::Receiver<Cursor>,
     resync: Arc<Notify>,
@@ -231,7 +231,7 @@ struct Bench {
     watch: JoinSet<WatchEnd>,
 }
 
-impl Bench {
+impl WatchFixture {
     fn start(answers: impl IntoIterator<Item = Answer>) -> Self {
         Self::attributed(answers, None)
     }
@@ -248,11 +248,11 @@ impl Bench {
         resolver: Option<&attribution::Resolver>,
         resume: Vec<ResumePoint>,
     ) -> Self {
-        let api = Script::default();
+        let api = ScriptedApi::default();
         api.answers.lock().unwrap().extend(answers);
-        let (told, receiver) = mpsc::unbounded_channel();
-        let branch = Arc::new(Branch {
-            told,
+        let (received, receiver) = mpsc::unbounded_channel();
+        let branch = Arc::new(RecordingSink {
+            received,
             paused: AtomicBool::new(false),
             resumed: Notify::new(),
             closed: AtomicBool::new(false),
@@ -310,7 +310,7 @@ impl Bench {
         Self {
             api,
             branch,
-            told: receiver,
+            received: receiver,
             view,
             cursor,
             resync,
@@ -321,11 +321,11 @@ impl Bench {
         }
     }
 
-    async fn told(&mut self) -> String {
-        self.told.recv().await.unwrap()
+    async fn received(&mut self) -> String {
+        self.received.recv().await.unwrap()
     }
 
-    /// Waits for a state, which is the only thing that can fail to come.
+    /// Waits until the stream state matches.
     async fn state(&mut self, wanted: impl Fn(&StreamState) -> bool) -> StreamState {
         let limit = Duration::from_secs(3_600);
         let found = self.view.wait_for(|view| wanted(&view.state));
@@ -383,7 +383,7 @@ fn end(version: u64) -> WatchEvent {
 fn api_error(code: u16, field: &str) -> ApiError {
     let status: Status = serde_json::from_value(json!({
         "code": code,
-        "message": "told by the server",
+        "message": "server message",
         "details": {"causes": [{"field": field}]},
     }))
     .unwrap();
@@ -409,19 +409,22 @@ fn is_blocked(reason: &str) -> impl Fn(&StreamState) -> bool + '_ {
 
 #[tokio::test(start_paused = true)]
 async fn a_closed_stream_resumes_from_its_cursor() {
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::Closing(vec![added("b", 1), added("a", 2), end(3), modified("a", 4)]),
         Answer::Closing(vec![modified("a", 5)]),
         Answer::Stream(vec![modified("a", 6)]),
     ]);
-    assert_eq!(bench.told().await, "snapshot [a b] at 3");
+    assert_eq!(fixture.received().await, "snapshot [a b] at 3");
     for _ in 0..3 {
-        assert_eq!(bench.told().await, "UPDATE a");
+        assert_eq!(fixture.received().await, "UPDATE a");
     }
-    assert_eq!(bench.api.requests(), ["replay", "resume 4", "resume 5"]);
-    assert_eq!(bench.counted("watch_recovery_total", "cursor_resume"), 2.0);
-    assert_eq!(bench.counted("watch_events_total", "routed"), 3.0);
-    assert_eq!(bench.stopped().await, WatchEnd::Stopped);
+    assert_eq!(fixture.api.requests(), ["replay", "resume 4", "resume 5"]);
+    assert_eq!(
+        fixture.counted("watch_recovery_total", "cursor_resume"),
+        2.0
+    );
+    assert_eq!(fixture.counted("watch_events_total", "routed"), 3.0);
+    assert_eq!(fixture.stopped().await, WatchEnd::Stopped);
 }
 
 #[tokio::test(start_paused = true)]
@@ -445,50 +448,59 @@ async fn a_change_that_waits_for_its_author_holds_back_only_its_object_and_the_c
         Answer::Closing(vec![end(3), added("a", 4), modified("a", 5), added("b", 6)]),
         Answer::Stream(vec![removal, added("d", 8)]),
     ];
-    let mut bench = Bench::attributed(answers, Some(&resolver));
-    assert_eq!(bench.told().await, "snapshot [] at 3");
-    assert_eq!(bench.told().await, "CREATE b by user");
+    let mut fixture = WatchFixture::attributed(answers, Some(&resolver));
+    assert_eq!(fixture.received().await, "snapshot [] at 3");
+    assert_eq!(fixture.received().await, "CREATE b by user");
     tokio::time::sleep(Duration::from_secs(50)).await;
-    assert_eq!(bench.api.requests(), ["replay"]);
-    assert_eq!(bench.told().await, "CREATE a by unresolved");
-    assert_eq!(bench.told().await, "UPDATE a by user");
-    assert_eq!(bench.told().await, "CREATE d by user");
-    assert_eq!(bench.api.requests(), ["replay", "resume 6"]);
+    assert_eq!(fixture.api.requests(), ["replay"]);
+    assert_eq!(fixture.received().await, "CREATE a by unresolved");
+    assert_eq!(fixture.received().await, "UPDATE a by user");
+    assert_eq!(fixture.received().await, "CREATE d by user");
+    assert_eq!(fixture.api.requests(), ["replay", "resume 6"]);
     // A stop does not lose the removal that is still held.
-    bench.cancel.cancel();
-    assert_eq!(bench.ended().await, WatchEnd::Stopped);
-    assert_eq!(bench.told.try_recv().unwrap(), "DELETE b by unresolved");
+    fixture.cancel.cancel();
+    assert_eq!(fixture.ended().await, WatchEnd::Stopped);
+    assert_eq!(
+        fixture.received.try_recv().unwrap(),
+        "DELETE b by unresolved"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_watch_reads_on_before_acceptance_and_resumes_only_after_it() {
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::Closing(vec![end(3), added("a", 4), added("b", 5)]),
         Answer::Stream(Vec::new()),
     ]);
-    *bench.branch.waiting.lock().unwrap() = Some(Vec::new());
-    assert_eq!(bench.told().await, "snapshot [] at 3");
-    assert_eq!(bench.told().await, "CREATE a");
-    assert_eq!(bench.told().await, "CREATE b");
-    // Longer than any wait before a stream is opened again; the clock of this test stands still otherwise.
+    *fixture.branch.waiting.lock().unwrap() = Some(Vec::new());
+    assert_eq!(fixture.received().await, "snapshot [] at 3");
+    assert_eq!(fixture.received().await, "CREATE a");
+    assert_eq!(fixture.received().await, "CREATE b");
+    // Advance the paused clock past any reconnect delay.
     tokio::time::sleep(Duration::from_secs(600)).await;
-    assert_eq!(bench.api.requests(), ["replay"], "nothing is accepted yet");
-    assert_eq!(bench.counted("watch_events_total", "routed"), 0.0);
-    let waiting = bench.branch.waiting.lock().unwrap().take().unwrap();
+    assert_eq!(
+        fixture.api.requests(),
+        ["replay"],
+        "nothing is accepted yet"
+    );
+    assert_eq!(fixture.counted("watch_events_total", "routed"), 0.0);
+    let waiting = fixture.branch.waiting.lock().unwrap().take().unwrap();
     assert_eq!(waiting.len(), 2);
     for accept in waiting {
         accept.send(()).unwrap();
     }
-    bench.state(|state| *state == StreamState::Streaming).await;
+    fixture
+        .state(|state| *state == StreamState::Streaming)
+        .await;
     tokio::time::sleep(Duration::from_secs(600)).await;
-    assert_eq!(bench.api.requests()[..2], ["replay", "resume 5"]);
-    assert_eq!(bench.counted("watch_events_total", "routed"), 2.0);
-    assert_eq!(bench.stopped().await, WatchEnd::Stopped);
+    assert_eq!(fixture.api.requests()[..2], ["replay", "resume 5"]);
+    assert_eq!(fixture.counted("watch_events_total", "routed"), 2.0);
+    assert_eq!(fixture.stopped().await, WatchEnd::Stopped);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_expired_stream_is_replayed() {
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::Closing(vec![added("a", 1), end(2)]),
         Answer::ApiError(api_error(410, "")),
         Answer::Breaking(
@@ -497,12 +509,12 @@ async fn an_expired_stream_is_replayed() {
         ),
         Answer::Stream(vec![end(9), added("c", 10)]),
     ]);
-    assert_eq!(bench.told().await, "snapshot [a] at 2");
-    assert_eq!(bench.told().await, "snapshot [a b] at 7");
-    assert_eq!(bench.told().await, "snapshot [] at 9 after a gap");
-    assert_eq!(bench.told().await, "CREATE c");
+    assert_eq!(fixture.received().await, "snapshot [a] at 2");
+    assert_eq!(fixture.received().await, "snapshot [a b] at 7");
+    assert_eq!(fixture.received().await, "snapshot [] at 9 after a gap");
+    assert_eq!(fixture.received().await, "CREATE c");
     assert_eq!(
-        bench.api.requests(),
+        fixture.api.requests(),
         [
             "replay",
             "resume 2",
@@ -513,7 +525,10 @@ async fn an_expired_stream_is_replayed() {
             "history 8"
         ]
     );
-    assert_eq!(bench.counted("watch_sessions_ended_total", "expired"), 2.0);
+    assert_eq!(
+        fixture.counted("watch_sessions_ended_total", "expired"),
+        2.0
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -525,7 +540,7 @@ async fn a_server_without_initial_events_is_listed_page_by_page() {
             next: next.map(str::to_owned),
         })
     };
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::ApiError(api_error(422, "sendInitialEvents")),
         page("b", Some("more")),
         page("a", None),
@@ -533,12 +548,14 @@ async fn a_server_without_initial_events_is_listed_page_by_page() {
         page("a", None),
         Answer::Stream(vec![]),
     ]);
-    assert_eq!(bench.told().await, "snapshot [a b] at 9");
-    assert_eq!(bench.told().await, "UPDATE a");
-    assert_eq!(bench.told().await, "snapshot [a] at 9 after a gap");
-    bench.state(|state| *state == StreamState::Streaming).await;
+    assert_eq!(fixture.received().await, "snapshot [a b] at 9");
+    assert_eq!(fixture.received().await, "UPDATE a");
+    assert_eq!(fixture.received().await, "snapshot [a] at 9 after a gap");
+    fixture
+        .state(|state| *state == StreamState::Streaming)
+        .await;
     assert_eq!(
-        bench.api.requests(),
+        fixture.api.requests(),
         [
             "replay",
             "list ",
@@ -548,43 +565,50 @@ async fn a_server_without_initial_events_is_listed_page_by_page() {
             "resume 9"
         ]
     );
-    assert_eq!(bench.counted("watch_recovery_total", "list_fallback"), 2.0);
+    assert_eq!(
+        fixture.counted("watch_recovery_total", "list_fallback"),
+        2.0
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_forbidden_watch_is_reported_and_retried() {
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::ApiError(api_error(403, "")),
         Answer::ApiError(api_error(401, "")),
         Answer::ApiError(api_error(404, "")),
     ]);
-    let blocked = bench.state(is_blocked("WatchNotPermitted")).await;
+    let blocked = fixture.state(is_blocked("WatchNotPermitted")).await;
     let StreamState::Blocked { message, since, .. } = blocked else {
         panic!("{blocked:?}");
     };
-    assert!(message.contains("403: told by the server"), "{message}");
+    assert!(message.contains("403: server message"), "{message}");
     assert_eq!(since, 7);
-    bench.state(is_blocked("WatchError")).await;
+    fixture.state(is_blocked("WatchError")).await;
     let granted = Answer::Stream(vec![added("a", 1), end(2)]);
-    bench.api.answers.lock().unwrap().push_back(granted);
-    assert_eq!(bench.told().await, "snapshot [a] at 2");
-    bench.state(|state| *state == StreamState::Streaming).await;
+    fixture.api.answers.lock().unwrap().push_back(granted);
+    assert_eq!(fixture.received().await, "snapshot [a] at 2");
+    fixture
+        .state(|state| *state == StreamState::Streaming)
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_paused_intake_is_shown_and_loses_nothing() {
     let script = vec![end(1), added("a", 2), added("b", 3)];
-    let mut bench = Bench::start([Answer::Stream(script)]);
-    bench.branch.paused.store(true, Ordering::SeqCst);
-    bench.state(is_blocked("BranchIntakePaused")).await;
-    bench.branch.paused.store(false, Ordering::SeqCst);
-    bench.branch.resumed.notify_one();
-    assert_eq!(bench.told().await, "snapshot [] at 1");
-    assert_eq!(bench.told().await, "CREATE a");
-    assert_eq!(bench.told().await, "CREATE b");
-    bench.state(|state| *state == StreamState::Streaming).await;
+    let mut fixture = WatchFixture::start([Answer::Stream(script)]);
+    fixture.branch.paused.store(true, Ordering::SeqCst);
+    fixture.state(is_blocked("BranchIntakePaused")).await;
+    fixture.branch.paused.store(false, Ordering::SeqCst);
+    fixture.branch.resumed.notify_one();
+    assert_eq!(fixture.received().await, "snapshot [] at 1");
+    assert_eq!(fixture.received().await, "CREATE a");
+    assert_eq!(fixture.received().await, "CREATE b");
+    fixture
+        .state(|state| *state == StreamState::Streaming)
+        .await;
     assert_eq!(
-        bench.api.requests(),
+        fixture.api.requests(),
         ["replay"],
         "it waited and did not connect again"
     );
@@ -592,29 +616,29 @@ async fn a_paused_intake_is_shown_and_loses_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn a_watch_ends_with_its_branch() {
-    let mut bench = Bench::start([Answer::Stream(vec![added("a", 1), end(2)])]);
-    bench.branch.closed.store(true, Ordering::SeqCst);
-    assert_eq!(bench.ended().await, WatchEnd::BranchGone);
+    let mut fixture = WatchFixture::start([Answer::Stream(vec![added("a", 1), end(2)])]);
+    fixture.branch.closed.store(true, Ordering::SeqCst);
+    assert_eq!(fixture.ended().await, WatchEnd::BranchGone);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_watch_that_waits_can_be_stopped() {
-    let mut bench = Bench::start([Answer::Stream(vec![added("a", 1), end(2)])]);
-    bench.branch.paused.store(true, Ordering::SeqCst);
-    bench.state(is_blocked("BranchIntakePaused")).await;
-    assert_eq!(bench.stopped().await, WatchEnd::Stopped);
+    let mut fixture = WatchFixture::start([Answer::Stream(vec![added("a", 1), end(2)])]);
+    fixture.branch.paused.store(true, Ordering::SeqCst);
+    fixture.state(is_blocked("BranchIntakePaused")).await;
+    assert_eq!(fixture.stopped().await, WatchEnd::Stopped);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_that_went_silent_is_opened_again() {
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::Stream(vec![added("a", 1), end(2)]),
         Answer::Stream(vec![added("a", 3), end(3)]),
         Answer::History(vec![modified("a", 3)]),
     ]);
-    assert_eq!(bench.told().await, "snapshot [a] at 2");
-    assert_eq!(bench.told().await, "UPDATE a");
-    assert_eq!(bench.api.requests(), ["replay", "replay", "history 2"]);
+    assert_eq!(fixture.received().await, "snapshot [a] at 2");
+    assert_eq!(fixture.received().await, "UPDATE a");
+    assert_eq!(fixture.api.requests(), ["replay", "replay", "history 2"]);
 }
 
 fn last_page(names: &[&str]) -> Answer {
@@ -643,14 +667,14 @@ async fn any_failed_or_unfinished_streaming_list_falls_back_to_list() {
         Answer::Closing(vec![added("stale", 1)]),
         Answer::Stream(vec![added("stale", 1), plain_bookmark]),
     ] {
-        let mut bench = Bench::start([
+        let mut fixture = WatchFixture::start([
             streaming_list,
             last_page(&["a"]),
             Answer::Stream(vec![added("b", 10)]),
         ]);
-        assert_eq!(bench.told().await, "snapshot [a] at 9");
-        assert_eq!(bench.told().await, "CREATE b");
-        assert_eq!(bench.api.requests(), ["replay", "list ", "resume 9"]);
+        assert_eq!(fixture.received().await, "snapshot [a] at 9");
+        assert_eq!(fixture.received().await, "CREATE b");
+        assert_eq!(fixture.api.requests(), ["replay", "list ", "resume 9"]);
     }
 }
 
@@ -661,23 +685,23 @@ async fn an_interrupted_list_yields_no_snapshot() {
         resource_version: "9".to_owned(),
         next: Some("more".to_owned()),
     };
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::ApiError(status(429, "")),
         Answer::ApiError(status(500, "")),
         Answer::Page(first_page),
         Answer::ApiError(status(500, "")),
         Answer::Stream(vec![added("b", 1), end(12)]),
     ]);
-    assert_eq!(bench.told().await, "snapshot [b] at 12");
+    assert_eq!(fixture.received().await, "snapshot [b] at 12");
     assert_eq!(
-        bench.api.requests(),
+        fixture.api.requests(),
         ["replay", "replay", "list ", "list more", "replay"]
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_cursor_ahead_of_the_server_is_discarded() {
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::Closing(vec![end(900)]),
         Answer::ApiError(status(504, "ResourceVersionTooLarge")),
         Answer::Breaking(
@@ -687,26 +711,26 @@ async fn a_cursor_ahead_of_the_server_is_discarded() {
         Answer::Stream(vec![added("a", 6), end(7)]),
     ]);
     for snapshot in ["[] at 900", "[] at 800", "[a] at 7"] {
-        assert_eq!(bench.told().await, format!("snapshot {snapshot}"));
+        assert_eq!(fixture.received().await, format!("snapshot {snapshot}"));
     }
     assert_eq!(
-        bench.api.requests(),
+        fixture.api.requests(),
         ["replay", "resume 900", "replay", "replay"]
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_forbidden_watch_backs_off_and_never_lists() {
-    let bench = Bench::start((0..200).map(|_| Answer::ApiError(status(403, ""))));
+    let fixture = WatchFixture::start((0..200).map(|_| Answer::ApiError(status(403, ""))));
     tokio::time::sleep(Duration::from_secs(300)).await;
-    let requests = bench.api.requests();
+    let requests = fixture.api.requests();
     assert!((10..20).contains(&requests.len()), "{requests:?}");
     assert!(requests.iter().all(|request| request == "replay"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_server_that_stops_answering_blocks_the_stream() {
-    let mut bench = Bench::start([Answer::Stream(vec![end(1)])]);
-    assert_eq!(bench.told().await, "snapshot [] at 1");
-    bench.state(is_blocked("WatchError")).await;
+    let mut fixture = WatchFixture::start([Answer::Stream(vec![end(1)])]);
+    assert_eq!(fixture.received().await, "snapshot [] at 1");
+    fixture.state(is_blocked("WatchError")).await;
 }

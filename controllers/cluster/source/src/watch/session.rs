@@ -15,7 +15,7 @@ use model::{
 use serde_json::{Map, Value};
 
 use super::classify::{Classified, classify};
-use super::memory::{Known, Memory};
+use super::memory::{Known, KnownObjects};
 use super::omitted::OmittedAnnotations;
 use super::owned::Owned;
 use super::replay::{ObjectSet, Replay, SeenRemoval};
@@ -48,23 +48,23 @@ impl WatchEvent {
     }
 }
 
-/// How a stream has to be opened.
+/// The starting point of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Opening {
-    /// With every object that is there.
+pub(crate) enum StartFrom {
+    /// Initial events for all existing objects.
     Replay,
-    /// With what happened after this resourceVersion.
+    /// The events after this resourceVersion.
     Resume { resource_version: String },
 }
 
 /// The result of processing an event.
 #[derive(Debug)]
 pub(crate) enum Step {
-    /// It belongs to the initial events; so many objects have arrived.
+    /// An initial event, with the number of objects received so far.
     Collected { received: usize },
-    /// It is no change of the mirror, and the session has moved past it.
+    /// An event that does not change the mirror. The session has moved past it.
     Skipped(Skip),
-    /// It is a change. The session moves past it once the receipt comes back.
+    /// A change. The session moves past it once the receipt is returned.
     Deliver(Change, Receipt),
     /// The initial events are complete. The session goes live once the receipt comes back.
     Snapshot {
@@ -111,7 +111,7 @@ impl Receipt {
     }
 
     /// Returns the objects of a snapshot.
-    pub(super) fn listed(&self) -> Option<&Memory> {
+    pub(super) fn listed(&self) -> Option<&KnownObjects> {
         match &self.0 {
             Accepted::Change { .. } => None,
             Accepted::Snapshot { memory, .. } => Some(memory),
@@ -130,7 +130,7 @@ enum Accepted {
         resource_version: Option<String>,
     },
     Snapshot {
-        memory: Memory,
+        memory: KnownObjects,
         owned: BTreeSet<ResourceId>,
         removals: Vec<SeenRemoval>,
         resource_version: String,
@@ -148,12 +148,12 @@ pub(crate) struct Session {
     phase: Phase,
     /// The cursor at which the running replay interrupted the stream.
     interrupted_at: Option<String>,
-    memory: Memory,
+    memory: KnownObjects,
     owned: Owned,
     omitted: OmittedAnnotations,
     /// Removals that were seen among the initial events, to be delivered behind the snapshot.
     deferred: VecDeque<SeenRemoval>,
-    receipt_is_out: bool,
+    receipt_outstanding: bool,
     /// How many changes are delivered and not accepted yet.
     unaccepted: usize,
 }
@@ -170,7 +170,7 @@ enum Phase {
 }
 
 impl Session {
-    /// Starts without knowing anything, so the first stream is a replay.
+    /// Creates an empty session, whose first stream is a replay.
     pub(crate) fn new(served: Arc<ServedType>) -> Self {
         Self {
             served,
@@ -179,11 +179,11 @@ impl Session {
             skipped_owner: None,
             phase: Phase::Replaying(Replay::default()),
             interrupted_at: None,
-            memory: Memory::default(),
+            memory: KnownObjects::default(),
             owned: Owned::default(),
             omitted: OmittedAnnotations::default(),
             deferred: VecDeque::new(),
-            receipt_is_out: false,
+            receipt_outstanding: false,
             unaccepted: 0,
         }
     }
@@ -208,15 +208,15 @@ impl Session {
 
     /// Returns what the last event or accepted snapshot has changed about the objects that a controller owns.
     pub(super) fn take_adoption(&mut self) -> Option<Adoption> {
-        self.owned.take_news()
+        self.owned.take_adoption()
     }
 
     /// Returns how the next stream must be opened.
-    pub(crate) fn opening(&self) -> Opening {
+    pub(crate) fn start_from(&self) -> StartFrom {
         match &self.phase {
-            Phase::Replaying(_) => Opening::Replay,
-            Phase::Live { cursor, .. } if cursor.is_empty() => Opening::Replay,
-            Phase::Live { cursor, .. } => Opening::Resume {
+            Phase::Replaying(_) => StartFrom::Replay,
+            Phase::Live { cursor, .. } if cursor.is_empty() => StartFrom::Replay,
+            Phase::Live { cursor, .. } => StartFrom::Resume {
                 resource_version: cursor.clone(),
             },
         }
@@ -224,27 +224,27 @@ impl Session {
 
     /// Records the end of the stream and discards an incomplete replay.
     pub(crate) fn disconnected(&mut self) {
-        if self.opening() == Opening::Replay {
+        if self.start_from() == StartFrom::Replay {
             self.restart();
         }
     }
 
-    /// Goes back to a replay: the history is gone, or somebody wants the state observed again. What was accepted stays
-    /// remembered until the new snapshot is.
+    /// Starts a new replay after an expired cursor or a resync request. The known objects are kept until the new
+    /// snapshot is accepted.
     pub(crate) fn restart(&mut self) {
         let before = std::mem::replace(&mut self.phase, Phase::Replaying(Replay::default()));
         if let Phase::Live { cursor, .. } = before {
             self.interrupted_at = Some(cursor);
         }
         self.deferred.clear();
-        self.receipt_is_out = false;
+        self.receipt_outstanding = false;
     }
 
     /// Goes back to where a replay interrupted the stream, so that the events between there and the snapshot can be
     /// processed before the snapshot's receipt is returned. Returns that cursor, or `None` for the first snapshot.
     pub(super) fn rewind(&mut self) -> Option<String> {
         let cursor = self.interrupted_at.take()?;
-        self.receipt_is_out = false;
+        self.receipt_outstanding = false;
         self.phase = Phase::Live {
             cursor: cursor.clone(),
             reached: cursor.clone(),
@@ -261,7 +261,7 @@ impl Session {
     }
 
     /// Returns the last delivered state of the objects.
-    pub(super) fn memory(&self) -> &Memory {
+    pub(super) fn memory(&self) -> &KnownObjects {
         &self.memory
     }
 
@@ -280,13 +280,13 @@ impl Session {
     /// Processes an event. Must not be called while a receipt is outstanding.
     pub(crate) fn on_event(&mut self, event: WatchEvent) -> Step {
         debug_assert!(
-            !self.receipt_is_out,
+            !self.receipt_outstanding,
             "an event was read while a receipt was outstanding"
         );
         let step = match &mut self.phase {
             Phase::Replaying(replay) => match event {
                 WatchEvent::Added(value) | WatchEvent::Modified(value) => {
-                    replay.see(classify(
+                    replay.record(classify(
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
                         self.is_shared,
@@ -298,7 +298,7 @@ impl Session {
                     }
                 }
                 WatchEvent::Deleted(value) => {
-                    replay.see_deleted(classify(
+                    replay.record_deleted(classify(
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
                         self.is_shared,
@@ -324,21 +324,21 @@ impl Session {
                 } => self.skip(Skip::Bookmark, resource_version),
             },
         };
-        self.receipt_is_out = matches!(step, Step::Deliver(..) | Step::Snapshot { .. });
+        self.receipt_outstanding = matches!(step, Step::Deliver(..) | Step::Snapshot { .. });
         step
     }
 
     /// Returns the next change that has to be delivered before the next event is read.
     pub(crate) fn next_deferred(&mut self) -> Option<(Change, Receipt)> {
         debug_assert!(
-            !self.receipt_is_out,
+            !self.receipt_outstanding,
             "a deferred change was read while a receipt was outstanding"
         );
         if let Phase::Replaying(_) = self.phase {
             return None;
         }
         let removal = self.deferred.pop_front()?;
-        self.receipt_is_out = true;
+        self.receipt_outstanding = true;
         let change = self.remove(removal.id.clone(), removal.resource_version);
         let receipt = Receipt(Accepted::Change {
             writer: self.remover(&removal.id),
@@ -352,20 +352,20 @@ impl Session {
 
     /// Moves past what was delivered and is accepted.
     pub(crate) fn accepted(&mut self, receipt: Receipt) {
-        self.handed_over(receipt);
+        self.mark_delivered(receipt);
         self.accepted_one();
     }
 
     /// Records that the oldest delivery is accepted. The cursor advances once all deliveries are.
     pub(crate) fn accepted_one(&mut self) {
         self.unaccepted = self.unaccepted.saturating_sub(1);
-        self.follow();
+        self.sync_cursor();
     }
 
     /// Remembers what was delivered, so that the next event is compared with it. The cursor stays where it is until it
     /// is accepted.
-    pub(crate) fn handed_over(&mut self, receipt: Receipt) {
-        self.receipt_is_out = false;
+    pub(crate) fn mark_delivered(&mut self, receipt: Receipt) {
+        self.receipt_outstanding = false;
         self.unaccepted += 1;
         match receipt.0 {
             Accepted::Change {
@@ -419,21 +419,21 @@ impl Session {
 
     fn written(&mut self, value: Map<String, Value>, operation: Operation) -> Step {
         let classified = self.classify(value);
-        self.owned.see(&classified, false, &self.memory);
+        self.owned.record(&classified, false, &self.memory);
         match classified {
             Classified::Wanted(object) => self.upsert(object, operation),
-            Classified::RemovedObject {
+            Classified::Terminating {
                 id,
                 uid,
                 owner,
                 resource_version,
             } => {
-                if self.memory.is_going(&id, uid.as_ref()) {
+                if self.memory.is_terminating(&id, uid.as_ref()) {
                     return self.skip(Skip::Unchanged, resource_version);
                 }
                 self.removal(
                     id,
-                    Some(Known::RemovedObject { uid }),
+                    Some(Known::Terminating { uid }),
                     owner,
                     resource_version,
                 )
@@ -505,7 +505,7 @@ impl Session {
 
     fn deleted(&mut self, value: Map<String, Value>) -> Step {
         let classified = self.classify(value);
-        self.owned.see(&classified, true, &self.memory);
+        self.owned.record(&classified, true, &self.memory);
         if let Classified::Wanted(object) = &classified {
             self.omitted.note_deleted(object.id());
         }
@@ -516,7 +516,7 @@ impl Session {
                 object.applier().cloned(),
                 object.resource_version().to_owned(),
             ),
-            Classified::RemovedObject {
+            Classified::Terminating {
                 id,
                 uid,
                 owner,
@@ -533,7 +533,7 @@ impl Session {
                 return self.skip(reason_to_skip(&reason), resource_version);
             }
         };
-        if self.memory.is_going(&id, uid.as_ref()) {
+        if self.memory.is_terminating(&id, uid.as_ref()) {
             self.memory.set(id, None);
             return self.skip(Skip::Unchanged, resource_version);
         }
@@ -577,10 +577,10 @@ impl Session {
         {
             *reached = resource_version;
         }
-        self.follow();
+        self.sync_cursor();
     }
 
-    fn follow(&mut self) {
+    fn sync_cursor(&mut self) {
         if let Phase::Live { cursor, reached } = &mut self.phase
             && self.unaccepted == 0
         {

@@ -1,5 +1,5 @@
-//! Whatever happens on the cluster and to the connection, the mirror ends up as the cluster is, every change
-//! arrives once and in order, and nothing is handed over twice.
+//! Property tests: under any sequence of writes and disconnects the mirror converges to the cluster, and each change is
+//! delivered once and in order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,20 +8,20 @@ use model::{Change, ResourceId, ServedType, TypeId};
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
-use super::session::{Opening, Session, Step, WatchEvent};
+use super::session::{Session, StartFrom, Step, WatchEvent};
 
 const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
-/// Something that happens on the cluster or to the connection.
+/// An action on the cluster or the connection.
 #[derive(Debug, Clone, Copy)]
-enum Happening {
+enum Action {
     /// Writes the content, creating the object where it is absent.
     Write { name: usize, content: u8 },
     /// Changes only the status.
     Status { name: usize },
     /// Asks for the deletion of an object that has a finalizer.
     RequestDeletion { name: usize },
-    /// Ends the object.
+    /// Deletes the object.
     Delete { name: usize },
     /// Gives the object a controller, or takes it away.
     ToggleOwner { name: usize },
@@ -35,18 +35,18 @@ enum Happening {
     Bookmark,
 }
 
-fn happening() -> impl Strategy<Value = Happening> {
+fn action() -> impl Strategy<Value = Action> {
     let name = 0..NAMES.len();
     prop_oneof![
-        6 => (name.clone(), 0..3_u8).prop_map(|(name, content)| Happening::Write { name, content }),
-        2 => name.clone().prop_map(|name| Happening::Status { name }),
-        1 => name.clone().prop_map(|name| Happening::RequestDeletion { name }),
-        2 => name.clone().prop_map(|name| Happening::Delete { name }),
-        1 => name.prop_map(|name| Happening::ToggleOwner { name }),
-        4 => Just(Happening::Read),
-        2 => Just(Happening::Disconnect),
-        1 => Just(Happening::Compact),
-        1 => Just(Happening::Bookmark),
+        6 => (name.clone(), 0..3_u8).prop_map(|(name, content)| Action::Write { name, content }),
+        2 => name.clone().prop_map(|name| Action::Status { name }),
+        1 => name.clone().prop_map(|name| Action::RequestDeletion { name }),
+        2 => name.clone().prop_map(|name| Action::Delete { name }),
+        1 => name.prop_map(|name| Action::ToggleOwner { name }),
+        4 => Just(Action::Read),
+        2 => Just(Action::Disconnect),
+        1 => Just(Action::Compact),
+        1 => Just(Action::Bookmark),
     ]
 }
 
@@ -56,7 +56,7 @@ struct Stored {
     version: u64,
     content: u8,
     status: u64,
-    going: bool,
+    terminating: bool,
     owned: bool,
 }
 
@@ -71,9 +71,9 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn apply(&mut self, happening: Happening) {
-        match happening {
-            Happening::Write { name, content } => match self.objects.get_mut(&name) {
+    fn apply(&mut self, action: Action) {
+        match action {
+            Action::Write { name, content } => match self.objects.get_mut(&name) {
                 Some(stored) => {
                     stored.content = content;
                     self.log(name, "MODIFIED");
@@ -85,29 +85,31 @@ impl Cluster {
                         version: 0,
                         content,
                         status: 0,
-                        going: false,
+                        terminating: false,
                         owned: false,
                     };
                     self.objects.insert(name, stored);
                     self.log(name, "ADDED");
                 }
             },
-            Happening::Status { name } => self.modify(name, |stored| stored.status += 1),
-            Happening::RequestDeletion { name } => self.modify(name, |stored| stored.going = true),
-            Happening::ToggleOwner { name } => {
+            Action::Status { name } => self.modify(name, |stored| stored.status += 1),
+            Action::RequestDeletion { name } => {
+                self.modify(name, |stored| stored.terminating = true)
+            }
+            Action::ToggleOwner { name } => {
                 self.modify(name, |stored| stored.owned = !stored.owned);
             }
-            Happening::Delete { name } => {
+            Action::Delete { name } => {
                 if self.objects.contains_key(&name) {
                     self.log(name, "DELETED");
                     self.objects.remove(&name);
                 }
             }
-            Happening::Compact => {
+            Action::Compact => {
                 self.compacted_at = self.version;
                 self.history.clear();
             }
-            Happening::Read | Happening::Disconnect | Happening::Bookmark => {}
+            Action::Read | Action::Disconnect | Action::Bookmark => {}
         }
     }
 
@@ -145,7 +147,7 @@ fn written(name: usize, stored: &Stored) -> Map<String, Value> {
         "data": {"content": stored.content.to_string()},
         "status": {"count": stored.status},
     });
-    if stored.going {
+    if stored.terminating {
         value["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
     }
     if stored.owned {
@@ -159,7 +161,7 @@ fn written(name: usize, stored: &Stored) -> Map<String, Value> {
 type Mirror = BTreeMap<String, u8>;
 
 /// A session between the cluster and a mirror.
-struct Run {
+struct Simulation {
     cluster: Cluster,
     session: Session,
     /// How far the open connection has been read; `None` while there is none.
@@ -167,13 +169,13 @@ struct Run {
     mirror: Mirror,
     /// The version of the last delivery of each object since the last snapshot.
     last: BTreeMap<ResourceId, u64>,
-    /// Objects that the last snapshot left out, until they are told.
+    /// Objects that the last snapshot left out and that were not delivered since.
     unseen: Vec<String>,
     deliveries: usize,
     replays: usize,
 }
 
-impl Run {
+impl Simulation {
     fn new() -> Self {
         let served = ServedType {
             type_id: TypeId::new("", "configmaps"),
@@ -194,22 +196,22 @@ impl Run {
         }
     }
 
-    fn happen(&mut self, happening: Happening) {
+    fn happen(&mut self, action: Action) {
         // An open stream still has everything of the history; only a later resume misses it.
-        if matches!(happening, Happening::Compact) && self.read_to.is_some() {
+        if matches!(action, Action::Compact) && self.read_to.is_some() {
             self.read(usize::MAX);
         }
-        self.cluster.apply(happening);
-        match happening {
-            Happening::Read => self.read(usize::MAX),
-            Happening::Disconnect => {
-                // Half of what is there still arrives.
+        self.cluster.apply(action);
+        match action {
+            Action::Read => self.read(usize::MAX),
+            Action::Disconnect => {
+                // Half of the pending events still arrive.
                 let pending = self.pending().len() / 2;
                 self.read(pending);
                 self.read_to = None;
                 self.session.disconnected();
             }
-            Happening::Bookmark => {
+            Action::Bookmark => {
                 if let Some(version) = self.read_to {
                     self.feed(WatchEvent::Bookmark {
                         resource_version: version.to_string(),
@@ -241,7 +243,7 @@ impl Run {
     }
 
     fn open(&mut self) {
-        if let Opening::Resume { resource_version } = self.session.opening() {
+        if let StartFrom::Resume { resource_version } = self.session.start_from() {
             let from: u64 = resource_version.parse().unwrap();
             if from >= self.cluster.compacted_at {
                 self.read_to = Some(from);
@@ -298,7 +300,7 @@ impl Run {
                 let name = object.id().name.to_string();
                 let before = self.mirror.insert(name, content(&object.value()));
                 let is_change = before != Some(content(&object.value()));
-                // The same content again is only a change when the object is another one.
+                // Identical content is a change only if the object was recreated.
                 let is_new = matches!(
                     change,
                     Change::Upsert {
@@ -306,7 +308,7 @@ impl Run {
                         ..
                     }
                 );
-                // What a replay left out may not be known any more, so it may be told once when it comes back.
+                // An object that a replay left out may be forgotten, so it may be delivered again.
                 let was_left_out = self
                     .unseen
                     .iter()
@@ -342,7 +344,7 @@ impl Run {
                 if let Some(kept) = self.mirror.get(&name) {
                     expected.insert(name, *kept);
                 }
-            } else if !stored.going {
+            } else if !stored.terminating {
                 expected.insert(name, stored.content);
             }
         }
@@ -355,8 +357,7 @@ fn content(value: &Map<String, Value>) -> u8 {
     text.parse().unwrap()
 }
 
-/// Leaves out of a mirror what the cluster does not hold any more but nobody may remove: objects that were
-/// left out when they ended.
+/// Drops the objects that were deleted while left out, whose documents a mirror must keep.
 fn without_leftovers(mirror: &Mirror, cluster: &Cluster) -> Mirror {
     let lives = |name: &str| {
         NAMES
@@ -374,22 +375,22 @@ fn without_leftovers(mirror: &Mirror, cluster: &Cluster) -> Mirror {
 #[test]
 fn an_object_left_out_of_a_replay_is_delivered_when_it_returns() {
     let (name, content) = (2, 1);
-    let mut run = Run::new();
-    for happening in [
-        Happening::Write { name, content },
-        Happening::Read,
-        Happening::Disconnect,
-        // Another object of the same name, so what is known of the first says nothing of it.
-        Happening::Delete { name },
-        Happening::Write { name, content },
-        Happening::ToggleOwner { name },
-        Happening::Compact,
-        Happening::Read,
+    let mut run = Simulation::new();
+    for action in [
+        Action::Write { name, content },
+        Action::Read,
+        Action::Disconnect,
+        // Recreated under the same name, so the state of the first object does not apply.
+        Action::Delete { name },
+        Action::Write { name, content },
+        Action::ToggleOwner { name },
+        Action::Compact,
+        Action::Read,
     ] {
-        run.happen(happening);
+        run.happen(action);
     }
     assert_eq!((run.deliveries, run.unseen.len()), (0, 1));
-    run.happen(Happening::ToggleOwner { name });
+    run.happen(Action::ToggleOwner { name });
     run.read(usize::MAX);
     assert_eq!((run.deliveries, run.unseen.len()), (1, 0));
 }
@@ -402,10 +403,10 @@ proptest! {
     })]
 
     #[test]
-    fn the_mirror_converges_to_the_cluster_state(happenings in prop::collection::vec(happening(), 0..60)) {
-        let mut run = Run::new();
-        for happening in &happenings {
-            run.happen(*happening);
+    fn the_mirror_converges_to_the_cluster_state(actions in prop::collection::vec(action(), 0..60)) {
+        let mut run = Simulation::new();
+        for action in &actions {
+            run.happen(*action);
         }
         run.read(usize::MAX);
         prop_assert_eq!(without_leftovers(&run.mirror, &run.cluster), run.expected());
@@ -416,15 +417,15 @@ proptest! {
 
     #[test]
     fn without_compaction_every_change_arrives_although_the_connection_breaks(
-        happenings in prop::collection::vec(happening(), 0..60),
+        actions in prop::collection::vec(action(), 0..60),
     ) {
-        let broken = happenings.iter().filter(|happening| !matches!(happening, Happening::Compact));
-        let calm = broken.clone().filter(|happening| !matches!(happening, Happening::Disconnect));
-        let deliveries = |happenings: Vec<Happening>| {
-            let mut run = Run::new();
+        let broken = actions.iter().filter(|action| !matches!(action, Action::Compact));
+        let calm = broken.clone().filter(|action| !matches!(action, Action::Disconnect));
+        let deliveries = |actions: Vec<Action>| {
+            let mut run = Simulation::new();
             run.read(usize::MAX);
-            for happening in happenings {
-                run.happen(happening);
+            for action in actions {
+                run.happen(action);
             }
             run.read(usize::MAX);
             assert_eq!(run.replays, 1);

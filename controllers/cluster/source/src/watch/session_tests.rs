@@ -3,12 +3,12 @@ use std::sync::Arc;
 use model::{Change, Operation, ServedType, TypeId};
 use serde_json::{Map, Value, json};
 
-use super::session::{Opening, Receipt, Session, Skip, Step, WatchEvent};
+use super::session::{Receipt, Session, Skip, StartFrom, Step, WatchEvent};
 
-/// A session on config maps that prints what it answers and gives every receipt back.
-struct Played(Session);
+/// A ConfigMap session that formats each step as a string and accepts every delivery.
+struct TestSession(Session);
 
-impl Played {
+impl TestSession {
     fn new() -> Self {
         let served = ServedType {
             type_id: TypeId::new("", "configmaps"),
@@ -67,9 +67,9 @@ impl Played {
     }
 
     fn cursor(&self) -> String {
-        match self.0.opening() {
-            Opening::Replay => "replay".to_owned(),
-            Opening::Resume { resource_version } => resource_version,
+        match self.0.start_from() {
+            StartFrom::Replay => "replay".to_owned(),
+            StartFrom::Resume { resource_version } => resource_version,
         }
     }
 }
@@ -96,7 +96,7 @@ fn shown(change: &Change) -> String {
     }
 }
 
-/// Writes an object as `name@version content`, with the further words `uid=`, `going`, `owned` and `status=`.
+/// Parses `name@version content`, with the options `uid=`, `terminating`, `owned` and `status=`.
 fn object(text: &str) -> Map<String, Value> {
     let mut words = text.split(' ');
     let (name, version) = words.next().and_then(|word| word.split_once('@')).unwrap();
@@ -110,7 +110,7 @@ fn object(text: &str) -> Map<String, Value> {
         match word.split_once('=') {
             Some(("uid", uid)) => value["metadata"]["uid"] = json!(uid),
             Some(("status", status)) => value["status"] = json!({"phase": status}),
-            None if word == "going" => {
+            None if word == "terminating" => {
                 value["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
             }
             None if word == "owned" => {
@@ -151,7 +151,7 @@ fn bookmark(version: u64) -> WatchEvent {
 
 #[test]
 fn initial_events_become_one_sorted_snapshot() {
-    let mut session = Played::new();
+    let mut session = TestSession::new();
     assert_eq!(session.cursor(), "replay");
     assert_eq!(session.play(added("b@7 x")), "collected 1");
     assert_eq!(session.play(added("a@3 x")), "collected 2");
@@ -170,14 +170,14 @@ fn initial_events_become_one_sorted_snapshot() {
 
 #[test]
 fn the_last_initial_event_wins_and_removals_follow_the_snapshot() {
-    let mut session = Played::new();
+    let mut session = TestSession::new();
     for event in [
         added("a@1 x"),
         modified("a@5 y"),
         added("b@2 x"),
         deleted("b@6 x"),
         added("c@3 x"),
-        modified("c@7 x going"),
+        modified("c@7 x terminating"),
         added("d@4 x"),
         deleted("d@8 x"),
         added("d@9 x uid=new"),
@@ -208,7 +208,7 @@ fn the_last_initial_event_wins_and_removals_follow_the_snapshot() {
 
 #[test]
 fn left_out_objects_are_protected_counted_and_never_delivered() {
-    let mut session = Played::new();
+    let mut session = TestSession::new();
     session.play(added("kube-root-ca.crt@1 x"));
     session.play(added("owned@2 x owned"));
     session.play(added("plain@3 x"));
@@ -225,11 +225,11 @@ fn left_out_objects_are_protected_counted_and_never_delivered() {
         "skipped ControllerOwned"
     );
     assert_eq!(
-        session.play(modified("owned@7 y owned going")),
+        session.play(modified("owned@7 y owned terminating")),
         "skipped ControllerOwned"
     );
     assert_eq!(
-        session.play(deleted("owned@8 y owned going")),
+        session.play(deleted("owned@8 y owned terminating")),
         "skipped ControllerOwned"
     );
     assert_eq!(
@@ -245,7 +245,7 @@ fn left_out_objects_are_protected_counted_and_never_delivered() {
 
 #[test]
 fn an_object_is_skipped_only_while_a_controller_owns_it() {
-    let mut session = Played::live(&["a@1 x"]);
+    let mut session = TestSession::live(&["a@1 x"]);
     assert_eq!(
         session.play(modified("a@101 x owned")),
         "skipped ControllerOwned"
@@ -269,7 +269,7 @@ fn an_object_is_skipped_only_while_a_controller_owns_it() {
 
 #[test]
 fn live_events_become_changes_in_order() {
-    let mut session = Played::live(&["a@1 x"]);
+    let mut session = TestSession::live(&["a@1 x"]);
     assert_eq!(session.play(modified("a@101 y")), "UPDATE a@101");
     assert_eq!(
         session.play(added("b@102 x")),
@@ -292,7 +292,7 @@ fn live_events_become_changes_in_order() {
 
 #[test]
 fn a_change_to_sanitized_fields_only_is_skipped() {
-    let mut session = Played::live(&["a@1 x"]);
+    let mut session = TestSession::live(&["a@1 x"]);
     assert_eq!(
         session.play(modified("a@101 x status=Ready")),
         "skipped Unchanged"
@@ -315,32 +315,38 @@ fn a_change_to_sanitized_fields_only_is_skipped() {
 
 #[test]
 fn a_deletion_is_delivered_once_when_it_is_requested() {
-    let mut session = Played::live(&["a@1 x", "b@2 x going"]);
-    assert_eq!(session.play(modified("a@101 x going")), "DELETE a@101");
+    let mut session = TestSession::live(&["a@1 x", "b@2 x terminating"]);
     assert_eq!(
-        session.play(modified("a@102 x going")),
+        session.play(modified("a@101 x terminating")),
+        "DELETE a@101"
+    );
+    assert_eq!(
+        session.play(modified("a@102 x terminating")),
         "skipped Unchanged",
         "a finalizer went"
     );
-    assert_eq!(session.play(deleted("a@103 x going")), "skipped Unchanged");
+    assert_eq!(
+        session.play(deleted("a@103 x terminating")),
+        "skipped Unchanged"
+    );
     assert_eq!(session.play(added("a@104 x uid=2")), "CREATE a@104");
     assert_eq!(
-        session.play(deleted("b@105 x going")),
+        session.play(deleted("b@105 x terminating")),
         "DELETE b@105",
-        "it was going already in the snapshot, so nobody was told"
+        "it was already terminating in the snapshot, so no deletion was delivered"
     );
 }
 
 #[test]
 fn a_recreated_object_is_distinguished_by_its_uid() {
-    let mut session = Played::live(&["a@1 x"]);
-    session.play(modified("a@101 x going"));
+    let mut session = TestSession::live(&["a@1 x"]);
+    session.play(modified("a@101 x terminating"));
     assert_eq!(
         session.play(deleted("a@102 x uid=2")),
         "DELETE a@102",
-        "another incarnation went than the one that was told"
+        "the deleted object has another UID than the delivered one"
     );
-    let mut session = Played::live(&["a@1 x"]);
+    let mut session = TestSession::live(&["a@1 x"]);
     assert_eq!(session.play(added("a@101 x uid=2")), "CREATE a@101");
     assert_eq!(
         session.play(added("a@102 y uid=2")),
@@ -351,51 +357,51 @@ fn a_recreated_object_is_distinguished_by_its_uid() {
 
 #[test]
 fn the_cursor_advances_only_after_acceptance() {
-    let mut session = Played::live(&["a@1 x"]).0;
+    let mut session = TestSession::live(&["a@1 x"]).0;
     let Step::Deliver(_, receipt) = session.on_event(modified("a@101 y")) else {
         panic!("not delivered");
     };
-    let from = |version: &str| Opening::Resume {
+    let from = |version: &str| StartFrom::Resume {
         resource_version: version.to_owned(),
     };
-    assert_eq!(session.opening(), from("100"));
+    assert_eq!(session.start_from(), from("100"));
     session.accepted(receipt);
-    assert_eq!(session.opening(), from("101"));
+    assert_eq!(session.start_from(), from("101"));
 }
 
 #[test]
 fn the_cursor_stays_behind_all_changes_in_flight() {
-    let mut session = Played::live(&["a@1 x"]).0;
-    let from = |version: &str| Opening::Resume {
+    let mut session = TestSession::live(&["a@1 x"]).0;
+    let from = |version: &str| StartFrom::Resume {
         resource_version: version.to_owned(),
     };
     for event in [modified("a@101 y"), modified("b@102 y")] {
         let Step::Deliver(_, receipt) = session.on_event(event) else {
             panic!("not delivered");
         };
-        session.handed_over(receipt);
+        session.mark_delivered(receipt);
     }
     let step = session.on_event(modified("a@103 y"));
     assert!(matches!(step, Step::Skipped(Skip::Unchanged)), "{step:?}");
-    assert_eq!(session.opening(), from("100"));
+    assert_eq!(session.start_from(), from("100"));
     session.accepted_one();
-    assert_eq!(session.opening(), from("100"));
+    assert_eq!(session.start_from(), from("100"));
     session.accepted_one();
-    assert_eq!(session.opening(), from("103"));
+    assert_eq!(session.start_from(), from("103"));
 }
 
 #[test]
 fn an_unaccepted_snapshot_is_replayed() {
-    let mut session = Played::new().0;
+    let mut session = TestSession::new().0;
     session.on_event(added("a@1 x"));
     let step = session.on_event(end(2));
     assert!(matches!(step, Step::Snapshot { .. }));
-    assert_eq!(session.opening(), Opening::Replay);
+    assert_eq!(session.start_from(), StartFrom::Replay);
 }
 
 #[test]
 fn interrupted_initial_events_are_discarded() {
-    let mut session = Played::new();
+    let mut session = TestSession::new();
     session.play(added("a@1 x"));
     session.0.disconnected();
     session.play(added("b@2 x"));
@@ -407,9 +413,9 @@ fn interrupted_initial_events_are_discarded() {
 
 #[test]
 fn a_live_stream_resumes_and_an_expired_one_replays() {
-    let mut session = Played::live(&["a@1 x", "b@2 x"]);
+    let mut session = TestSession::live(&["a@1 x", "b@2 x"]);
     session.play(modified("a@101 y"));
-    session.play(modified("b@102 x going"));
+    session.play(modified("b@102 x terminating"));
     session.0.disconnected();
     assert_eq!(session.cursor(), "102");
     assert_eq!(
@@ -420,21 +426,21 @@ fn a_live_stream_resumes_and_an_expired_one_replays() {
     session.0.restart();
     assert_eq!(session.cursor(), "replay");
     session.play(added("a@103 y"));
-    session.play(added("b@102 x going"));
+    session.play(added("b@102 x terminating"));
     assert_eq!(
         session.play(end(120)),
         "snapshot [a] protected [] left out {} at 120"
     );
     assert_eq!(
-        session.play(deleted("b@121 x going")),
+        session.play(deleted("b@121 x terminating")),
         "skipped Unchanged",
-        "told before the replay"
+        "delivered before the replay"
     );
 }
 
 #[test]
 fn skipped_events_report_their_reason() {
-    let mut session = Played::live(&[]);
+    let mut session = TestSession::live(&[]);
     let nameless = json!({"metadata": {"resourceVersion": "101"}});
     let step = session
         .0
@@ -446,7 +452,7 @@ fn skipped_events_report_their_reason() {
 #[test]
 fn adoption_and_release_are_reported_once() {
     use model::Adoption;
-    let mut session = Played::live(&["a@1 x", "b@2 x owned"]);
+    let mut session = TestSession::live(&["a@1 x", "b@2 x owned"]);
     let listed = session.0.take_adoption();
     assert!(matches!(listed, Some(Adoption::Listed(all)) if all.len() == 1));
     for (event, expected) in [
@@ -458,12 +464,12 @@ fn adoption_and_release_are_reported_once() {
         (added("b@106 x"), "released b"),
     ] {
         session.play(event);
-        let news = match session.0.take_adoption() {
+        let adoption = match session.0.take_adoption() {
             Some(Adoption::Adopted(id)) => format!("adopted {}", id.name),
             Some(Adoption::Released(id)) => format!("released {}", id.name),
             Some(Adoption::Listed(_)) => "listed".to_owned(),
             None => String::new(),
         };
-        assert_eq!(news, expected);
+        assert_eq!(adoption, expected);
     }
 }

@@ -1,7 +1,7 @@
-//! What breaks comes back without losing, repeating or listing anything.
+//! Watches recover from injected faults without losing or repeating events.
 
 use crate::support::recorder::Recorder;
-use crate::support::{Corner, RunningSource, client, eventually, rule, settings, shared};
+use crate::support::{RunningSource, TestNamespace, client, eventually, rule, settings, shared};
 use status_store::ApiHealth;
 use testkit::{ControlPlane, Forwarder, Person};
 
@@ -12,21 +12,21 @@ fn own(control_plane: ControlPlane) -> &'static ControlPlane {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cut_connection_loses_no_event() {
-    let corner = Corner::new(shared(), "cut");
-    corner.grant("configmaps");
-    corner.write("a", "0");
-    corner.write("b", "0");
+    let fixture = TestNamespace::new(shared(), "cut");
+    fixture.grant("configmaps");
+    fixture.write("a", "0");
+    fixture.write("b", "0");
     let wire = Forwarder::to(&shared().url()).unwrap();
-    let source = RunningSource::start(corner.client(Some(wire.url())).await, settings());
+    let source = RunningSource::start(fixture.client(Some(wire.url())).await, settings());
     let branch = Recorder::new();
-    let rules = vec![rule("r", vec![corner.item(&["configmaps"])])];
+    let rules = vec![rule("r", vec![fixture.item(&["configmaps"])])];
     source.declare("apps", 1, &branch, rules).await;
     branch.expect(&["snapshot configmaps [a b]"]).await;
     for round in ["1", "2", "3"] {
         wire.cut();
-        corner.write("a", round);
-        corner.run(&["delete", "configmap", "b"]);
-        corner.write("b", round);
+        fixture.write("a", round);
+        fixture.run(&["delete", "configmap", "b"]);
+        fixture.write("b", round);
         source
             .until("apps", &["configmaps in cut: WatchError"])
             .await;
@@ -38,7 +38,7 @@ async fn a_cut_connection_loses_no_event() {
             .await;
     }
     assert_eq!(source.counted("watch_recovery_total", "history"), 3.0);
-    let requests = corner.requests("configmaps");
+    let requests = fixture.requests("configmaps");
     assert_eq!(
         requests, ["watch"; 7],
         "a streaming list and the history for each cut"
@@ -48,19 +48,18 @@ async fn a_cut_connection_loses_no_event() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_resumes_after_an_api_server_restart() {
-    let corner = Corner::new(own(ControlPlane::start().unwrap()), "expired");
-    corner.grant("configmaps");
-    corner.write("a", "1");
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(own(ControlPlane::start().unwrap()), "expired");
+    fixture.grant("configmaps");
+    fixture.write("a", "1");
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let branch = Recorder::new();
-    let rules = vec![rule("r", vec![corner.item(&["configmaps"])])];
+    let rules = vec![rule("r", vec![fixture.item(&["configmaps"])])];
     source.declare("apps", 1, &branch, rules).await;
     branch.expect(&["snapshot configmaps [a]"]).await;
-    // The API server only remembers what happened since it started, so our stream cannot go on from before
-    // something that happened elsewhere.
-    let control_plane = corner.control_plane;
+    // The watch cache starts at the restart, so an unrelated write before it expires the cursor.
+    let control_plane = fixture.control_plane;
     let elsewhere = ["create", "configmap", "elsewhere", "--namespace=default"];
-    corner.admin.run(&elsewhere).unwrap();
+    fixture.admin.run(&elsewhere).unwrap();
     control_plane.stop_api_server();
     let unreachable = |api: &ApiHealth| matches!(api, ApiHealth::Unreachable { .. });
     eventually("the outage to be seen", || {
@@ -75,7 +74,7 @@ async fn a_watch_resumes_after_an_api_server_restart() {
         .until("apps", &["configmaps in expired: streaming"])
         .await;
     // The list showed nothing new, so no snapshot comes first.
-    corner.write("a", "2");
+    fixture.write("a", "2");
     branch.expect(&["UPDATE a 2"]).await;
     source.stop().await;
 }
@@ -84,16 +83,16 @@ async fn a_watch_resumes_after_an_api_server_restart() {
 async fn a_server_without_streaming_lists_is_listed() {
     let builder = ControlPlane::builder().audit_log();
     let builder = builder.api_server_flag("--feature-gates=WatchList=false");
-    let corner = Corner::new(own(builder.start().unwrap()), "listed");
-    corner.grant("configmaps");
-    corner.write("a", "1");
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(own(builder.start().unwrap()), "listed");
+    fixture.grant("configmaps");
+    fixture.write("a", "1");
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let branch = Recorder::new();
-    let rules = vec![rule("r", vec![corner.item(&["configmaps"])])];
+    let rules = vec![rule("r", vec![fixture.item(&["configmaps"])])];
     source.declare("apps", 1, &branch, rules).await;
     branch.expect(&["snapshot configmaps [a]"]).await;
-    corner.write("b", "1");
-    corner.run(&["delete", "configmap", "a"]);
+    fixture.write("b", "1");
+    fixture.run(&["delete", "configmap", "a"]);
     branch.expect(&["CREATE b 1", "DELETE a"]).await;
     source
         .until("apps", &["configmaps in listed: streaming"])
@@ -104,16 +103,16 @@ async fn a_server_without_streaming_lists_is_listed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forbidden_watch_starts_once_permission_is_granted() {
-    let corner = Corner::new(shared(), "forbidden");
-    corner.write("a", "1");
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(shared(), "forbidden");
+    fixture.write("a", "1");
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let branch = Recorder::new();
-    let rules = vec![rule("r", vec![corner.item(&["configmaps"])])];
+    let rules = vec![rule("r", vec![fixture.item(&["configmaps"])])];
     source.declare("apps", 1, &branch, rules).await;
     source
         .until("apps", &["configmaps in forbidden: WatchNotPermitted"])
         .await;
-    corner.grant("configmaps");
+    fixture.grant("configmaps");
     branch.expect(&["snapshot configmaps [a]"]).await;
     source
         .until("apps", &["configmaps in forbidden: streaming"])
@@ -180,25 +179,25 @@ spec:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn broken_or_unwatchable_types_are_blocked_alone_and_never_look_empty() {
-    let corner = Corner::new(own(ControlPlane::start().unwrap()), "broken");
-    corner.grant("configmaps,gizmos");
-    corner.run(&[
+    let fixture = TestNamespace::new(own(ControlPlane::start().unwrap()), "broken");
+    fixture.grant("configmaps,gizmos");
+    fixture.run(&[
         "create",
         "role",
         "lister",
         "--verb=get,list",
         "--resource=services",
     ]);
-    corner.run(&[
+    fixture.run(&[
         "create",
         "rolebinding",
         "lister",
         "--role=lister",
         "--user",
-        &corner.user,
+        &fixture.user,
     ]);
-    corner.apply(BROKEN_APIS);
-    corner.run(&[
+    fixture.apply(BROKEN_APIS);
+    fixture.run(&[
         "wait",
         "crd/gizmos.example.com",
         "--for=condition=Established",
@@ -212,16 +211,16 @@ async fn broken_or_unwatchable_types_are_blocked_alone_and_never_look_empty() {
         "-",
     ];
     let gizmo = r#"{"apiVersion": "example.com/v1", "kind": "Gizmo", "metadata": {"name": "g"}}"#;
-    corner.admin.run_with_input(&create, gizmo).unwrap();
+    fixture.admin.run_with_input(&create, gizmo).unwrap();
     let settings = source::Settings {
         answer_limit: std::time::Duration::from_secs(5),
         ..settings()
     };
-    let source = RunningSource::start(corner.client(None).await, settings);
+    let source = RunningSource::start(fixture.client(None).await, settings);
     let branch = Recorder::new();
     let rules = vec![rule(
         "r",
-        vec![corner.item(&["configmaps", "gizmos", "services"])],
+        vec![fixture.item(&["configmaps", "gizmos", "services"])],
     )];
     source.declare("apps", 1, &branch, rules).await;
     let states = [
@@ -230,7 +229,7 @@ async fn broken_or_unwatchable_types_are_blocked_alone_and_never_look_empty() {
         "gizmos.example.com in broken: WatchError",
     ];
     source.until("apps", &states).await;
-    corner.write("a", "1");
+    fixture.write("a", "1");
     branch
         .expect(&["snapshot configmaps []", "CREATE a 1"])
         .await;

@@ -1,25 +1,25 @@
-//! What happens on a cluster arrives at the branch, once and in order.
+//! Cluster changes reach the sink once and in order.
 
 use crate::support;
 use std::collections::BTreeMap;
 
 use crate::support::recorder::Recorder;
-use crate::support::{Corner, RunningSource, labelled, rule, settings, shared};
+use crate::support::{RunningSource, TestNamespace, labelled, rule, settings, shared};
 
 const OWNED: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: owned, ownerReferences: \
     [{apiVersion: apps/v1, kind: Deployment, name: web, uid: u, controller: true}]}}";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replay_becomes_a_snapshot_and_live_changes_follow() {
-    let corner = Corner::new(shared(), "live");
-    corner.grant("configmaps");
-    corner.write("b", "1");
-    corner.write("a", "1");
-    corner.write("kube-root-ca.crt", "certificate");
-    corner.apply(OWNED);
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(shared(), "live");
+    fixture.grant("configmaps");
+    fixture.write("b", "1");
+    fixture.write("a", "1");
+    fixture.write("kube-root-ca.crt", "certificate");
+    fixture.apply(OWNED);
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let branch = Recorder::new();
-    let rules = vec![rule("r", vec![corner.item(&["configmaps"])])];
+    let rules = vec![rule("r", vec![fixture.item(&["configmaps"])])];
     source.declare("apps", 1, &branch, rules).await;
     branch
         .expect(&["snapshot configmaps [a b] protected [owned]"])
@@ -33,19 +33,19 @@ async fn a_replay_becomes_a_snapshot_and_live_changes_follow() {
     let expected = expected.map(|(reason, count)| (reason.to_owned(), count));
     assert_eq!(*left_out, BTreeMap::from(expected));
 
-    corner.write("c", "1");
-    corner.write("a", "2");
+    fixture.write("c", "1");
+    fixture.write("a", "2");
     // Neither of these changes anything that is mirrored.
-    corner.run(&[
+    fixture.run(&[
         "label",
         "configmap",
         "a",
         "kustomize.toolkit.fluxcd.io/name=x",
     ]);
-    corner.run(&["label", "configmap", "owned", "changed=true"]);
-    corner.run(&["label", "configmap", "kube-root-ca.crt", "changed=true"]);
-    corner.run(&["delete", "configmap", "owned"]);
-    corner.run(&["delete", "configmap", "b"]);
+    fixture.run(&["label", "configmap", "owned", "changed=true"]);
+    fixture.run(&["label", "configmap", "kube-root-ca.crt", "changed=true"]);
+    fixture.run(&["delete", "configmap", "owned"]);
+    fixture.run(&["delete", "configmap", "b"]);
     branch
         .expect(&["CREATE c 1", "UPDATE a 2", "DELETE b"])
         .await;
@@ -60,27 +60,27 @@ async fn a_replay_becomes_a_snapshot_and_live_changes_follow() {
     );
     assert_eq!(source.counted("watch_events_total", "routed"), 3.0);
 
-    // A finalizer may be meant, so it is a change; a deletion counts when it is requested, and once.
-    corner.run(&[
+    // A user's finalizer is a change. A deletion is delivered once, when it is requested.
+    fixture.run(&[
         "patch",
         "configmap",
         "c",
         "-p",
         r#"{"metadata":{"finalizers":["example.com/x"]}}"#,
     ]);
-    corner.run(&["delete", "configmap", "c", "--wait=false"]);
+    fixture.run(&["delete", "configmap", "c", "--wait=false"]);
     branch.expect(&["UPDATE c 1", "DELETE c"]).await;
-    corner.run(&[
+    fixture.run(&[
         "patch",
         "configmap",
         "c",
         "-p",
         r#"{"metadata":{"finalizers":null}}"#,
     ]);
-    corner.write("d", "1");
+    fixture.write("d", "1");
     branch.expect(&["CREATE d 1"]).await;
     assert_eq!(
-        corner.requests("configmaps"),
+        fixture.requests("configmaps"),
         ["watch"],
         "one stream and nothing else"
     );
@@ -89,36 +89,36 @@ async fn a_replay_becomes_a_snapshot_and_live_changes_follow() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn relabelling_moves_an_object_into_and_out_of_the_selection() {
-    let corner = Corner::new(shared(), "selected");
-    corner.grant("configmaps");
-    corner.write("a", "1");
-    corner.run(&["label", "configmap", "a", "team=x"]);
-    corner.write("b", "1");
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(shared(), "selected");
+    fixture.grant("configmaps");
+    fixture.write("a", "1");
+    fixture.run(&["label", "configmap", "a", "team=x"]);
+    fixture.write("b", "1");
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let branch = Recorder::new();
-    let item = labelled(corner.item(&["configmaps"]), "team", "x");
+    let item = labelled(fixture.item(&["configmaps"]), "team", "x");
     source
         .declare("apps", 1, &branch, vec![rule("r", vec![item])])
         .await;
     branch.expect(&["snapshot configmaps [a]"]).await;
-    corner.run(&["label", "configmap", "b", "team=x"]);
+    fixture.run(&["label", "configmap", "b", "team=x"]);
     branch.expect(&["CREATE b 1"]).await;
-    corner.run(&["label", "configmap", "a", "team-"]);
+    fixture.run(&["label", "configmap", "a", "team-"]);
     branch.expect(&["DELETE a"]).await;
     source.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_resync_brings_a_fresh_snapshot() {
-    let corner = Corner::new(shared(), "resync");
-    corner.grant("configmaps,secrets");
-    corner.write("a", "1");
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(shared(), "resync");
+    fixture.grant("configmaps,secrets");
+    fixture.write("a", "1");
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let branch = Recorder::new();
-    let rules = vec![rule("r", vec![corner.item(&["configmaps"])])];
+    let rules = vec![rule("r", vec![fixture.item(&["configmaps"])])];
     source.declare("apps", 1, &branch, rules).await;
     branch.expect(&["snapshot configmaps [a]"]).await;
-    corner.write("b", "1");
+    fixture.write("b", "1");
     branch.expect(&["CREATE b 1"]).await;
     source
         .handle
@@ -126,23 +126,23 @@ async fn a_resync_brings_a_fresh_snapshot() {
         .await
         .unwrap();
     branch.expect(&["snapshot configmaps [a b]"]).await;
-    corner.write("b", "2");
+    fixture.write("b", "2");
     branch.expect(&["UPDATE b 2"]).await;
     source.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn targets_are_watched_and_stopped_independently() {
-    let corner = Corner::new(shared(), "targets");
-    corner.grant("configmaps,secrets");
-    corner.write("a", "1");
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(shared(), "targets");
+    fixture.grant("configmaps,secrets");
+    fixture.write("a", "1");
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let (first, second) = (Recorder::new(), Recorder::new());
-    let everything = || vec![rule("r", vec![corner.item(&["configmaps", "secrets"])])];
+    let everything = || vec![rule("r", vec![fixture.item(&["configmaps", "secrets"])])];
     source.declare("first", 1, &first, everything()).await;
     let labelled_only = vec![rule(
         "r",
-        vec![labelled(corner.item(&["configmaps"]), "team", "x")],
+        vec![labelled(fixture.item(&["configmaps"]), "team", "x")],
     )];
     source.declare("second", 1, &second, labelled_only).await;
     second.expect(&["snapshot configmaps []"]).await;
@@ -151,15 +151,15 @@ async fn targets_are_watched_and_stopped_independently() {
         "secrets in targets: streaming",
     ];
     source.until("first", &both).await;
-    corner.run(&["label", "configmap", "a", "team=x"]);
+    fixture.run(&["label", "configmap", "a", "team=x"]);
     second.expect(&["CREATE a 1"]).await;
 
     // Another selection replaces the watch; the one beside it runs on.
     let narrowed = vec![rule(
         "r",
         vec![
-            labelled(corner.item(&["configmaps"]), "team", "y"),
-            corner.item(&["secrets"]),
+            labelled(fixture.item(&["configmaps"]), "team", "y"),
+            fixture.item(&["secrets"]),
         ],
     )];
     source.declare("first", 2, &first, narrowed).await;
@@ -189,14 +189,14 @@ async fn targets_are_watched_and_stopped_independently() {
     })
     .await;
     second.close();
-    corner.write("a", "2");
+    fixture.write("a", "2");
     source
         .until("second", &["configmaps in targets with team=x: pending"])
         .await;
     let replacement = Recorder::new();
     let again = vec![rule(
         "r",
-        vec![labelled(corner.item(&["configmaps"]), "team", "x")],
+        vec![labelled(fixture.item(&["configmaps"]), "team", "x")],
     )];
     source.declare("second", 2, &replacement, again).await;
     replacement.expect(&["snapshot configmaps [a]"]).await;

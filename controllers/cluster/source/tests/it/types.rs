@@ -1,8 +1,8 @@
-//! Types come and go, and rules follow them.
+//! Rules follow the installation and removal of types.
 
 use crate::support;
 use crate::support::recorder::Recorder;
-use crate::support::{Corner, RunningSource, eventually, rule, settings, shared};
+use crate::support::{RunningSource, TestNamespace, eventually, rule, settings, shared};
 use model::{RuleKey, Scope};
 use status_store::RuleResolution;
 
@@ -39,11 +39,11 @@ fn unresolved(source: &RunningSource, key: &RuleKey) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn installing_and_removing_a_crd_starts_and_stops_its_watch() {
-    let corner = Corner::new(shared(), "types");
-    corner.grant("configmaps,widgets");
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(shared(), "types");
+    fixture.grant("configmaps,widgets");
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let branch = Recorder::new();
-    let rules = vec![rule("r", vec![corner.item(&["configmaps", "widgets"])])];
+    let rules = vec![rule("r", vec![fixture.item(&["configmaps", "widgets"])])];
     let key = rules[0].rule.clone();
     source.declare("apps", 1, &branch, rules).await;
     branch.expect(&["snapshot configmaps []"]).await;
@@ -55,7 +55,7 @@ async fn installing_and_removing_a_crd_starts_and_stops_its_watch() {
         ["widgets is not served by the cluster"]
     );
 
-    corner.apply(WIDGETS);
+    fixture.apply(WIDGETS);
     branch.expect(&["snapshot widgets.example.com []"]).await;
     let both = [
         "configmaps in types: streaming",
@@ -71,12 +71,12 @@ async fn installing_and_removing_a_crd_starts_and_stops_its_watch() {
         .map(|served| served.api_version())
         .collect();
     assert_eq!(versions, ["example.com/v1beta1", "example.com/v1alpha1"]);
-    corner.apply(
+    fixture.apply(
         "{apiVersion: example.com/v1beta1, kind: Widget, metadata: {name: w}, data: {content: x}}",
     );
     branch.expect(&["CREATE w x"]).await;
 
-    corner
+    fixture
         .admin
         .run(&["delete", "crd", "widgets.example.com"])
         .unwrap();
@@ -96,16 +96,16 @@ async fn installing_and_removing_a_crd_starts_and_stops_its_watch() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_select_what_can_be_followed_and_overlaps_are_refused() {
-    let corner = Corner::new(shared(), "rules");
-    corner.grant("configmaps");
-    let source = RunningSource::start(corner.client(None).await, settings());
+    let fixture = TestNamespace::new(shared(), "rules");
+    fixture.grant("configmaps");
+    let source = RunningSource::start(fixture.client(None).await, settings());
     let branch = Recorder::new();
-    let mut everywhere = corner.item(&["configmaps"]);
+    let mut everywhere = fixture.item(&["configmaps"]);
     everywhere.scope = Scope::AllNamespaces;
     let newer = support::rule("newer", vec![everywhere]);
     let older = support::rule(
         "older",
-        vec![corner.item(&["configmaps", "pods", "nodes", "bindings"])],
+        vec![fixture.item(&["configmaps", "pods", "nodes", "bindings"])],
     );
     let newer = source::RuleDeclaration {
         created_at: 2,
@@ -130,7 +130,7 @@ async fn rules_select_what_can_be_followed_and_overlaps_are_refused() {
         "{refused}"
     );
 
-    // Every built-in type of a real cluster is judged; the catalog has also what is never mirrored.
+    // The catalog classifies every built-in type, including those that are never mirrored.
     let catalog = source.catalog.now();
     for kind in [
         "Pod",

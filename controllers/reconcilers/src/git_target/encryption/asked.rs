@@ -37,9 +37,9 @@ pub(super) fn read(
         return Ok(None);
     };
     let wanted = age.recipients.as_ref();
-    let said = |flag: Option<bool>| flag.unwrap_or(false);
-    let extract = said(wanted.and_then(|wanted| wanted.extract_from_secret));
-    let make = said(wanted.and_then(|wanted| wanted.generate_when_missing));
+    let is_set = |flag: Option<bool>| flag.unwrap_or(false);
+    let extract = is_set(wanted.and_then(|wanted| wanted.extract_from_secret));
+    let make = is_set(wanted.and_then(|wanted| wanted.generate_when_missing));
     let secret = encryption
         .secret_ref
         .as_ref()

@@ -45,7 +45,7 @@ pub(super) fn without_secret(asked: &Asked) -> Result<Keys, EncryptionError> {
         identities: Identities::default(),
         reminder: None,
     };
-    keys.or_nobody()
+    keys.require_recipient()
 }
 
 /// Reads the keys of a target's Secret.
@@ -71,7 +71,7 @@ pub(super) fn read(asked: &Asked, place: &NamespacedName, secret: Option<&Secret
     };
     let identities = match identities(place, secret) {
         Ok(identities) => identities,
-        Err(fault) => return Found::Faulty(fault),
+        Err(error) => return Found::Faulty(error),
     };
     if identities.is_empty() && asked.make {
         return Found::NoKey;
@@ -91,9 +91,9 @@ pub(super) fn read(asked: &Asked, place: &NamespacedName, secret: Option<&Secret
         identities,
         reminder: reminder(place, secret),
     };
-    match keys.or_nobody() {
+    match keys.require_recipient() {
         Ok(keys) => Found::Keys(Box::new(keys)),
-        Err(fault) => Found::Faulty(fault),
+        Err(error) => Found::Faulty(error),
     }
 }
 
@@ -122,7 +122,7 @@ fn reminder(place: &NamespacedName, secret: &Secret) -> Option<String> {
 }
 
 impl Keys {
-    fn or_nobody(self) -> Result<Self, EncryptionError> {
+    fn require_recipient(self) -> Result<Self, EncryptionError> {
         if self.recipients.is_empty() {
             return Err(EncryptionError::invalid(
                 "spec.encryption names no recipient; list age public keys in age.recipients.publicKeys, or set \

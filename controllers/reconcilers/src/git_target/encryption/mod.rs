@@ -74,11 +74,11 @@ impl Prepared {
         }
     }
 
-    fn faulty(fault: EncryptionError) -> Self {
+    fn faulty(error: EncryptionError) -> Self {
         Self {
             gate: EncryptionGate::Problem {
-                kind: fault.kind,
-                message: fault.message,
+                kind: error.kind,
+                message: error.message,
             },
             order: None,
             reminder: None,
@@ -99,7 +99,7 @@ pub(super) async fn prepare(
             ..asked
         },
         Ok(None) => return Ok(Prepared::off()),
-        Err(fault) => return Ok(Prepared::faulty(fault)),
+        Err(error) => return Ok(Prepared::faulty(error)),
     };
     let subject = candidate(&context.stores, place, Arc::clone(target));
     if admission::remote_branch(&context.stores, &subject).is_none() {
@@ -107,7 +107,7 @@ pub(super) async fn prepare(
     }
     let keys = match find_keys(context, &asked).await? {
         Ok(keys) => keys,
-        Err(fault) => return Ok(Prepared::faulty(fault)),
+        Err(error) => return Ok(Prepared::faulty(error)),
     };
     let own = &context.settings.namespace;
     let fingerprint_key = match context.fingerprint_key.get(&context.client, own).await {
@@ -153,16 +153,16 @@ async fn find_keys(
     };
     match keys::read(asked, secret_place, secret.as_ref()) {
         Found::Keys(keys) => Ok(Ok(*keys)),
-        Found::Faulty(fault) => Ok(Err(fault)),
+        Found::Faulty(error) => Ok(Err(error)),
         Found::NoKey => match key_secret::make(context, secret_place, secret).await? {
             Ok(made) => match keys::read(asked, secret_place, Some(&made)) {
                 Found::Keys(keys) => Ok(Ok(*keys)),
-                Found::Faulty(fault) => Ok(Err(fault)),
+                Found::Faulty(error) => Ok(Err(error)),
                 Found::NoKey => Ok(Err(EncryptionError::invalid(format!(
                     "a key was generated in Secret {secret_place} but is missing from it; check what else modifies the Secret"
                 )))),
             },
-            Err(fault) => Ok(Err(fault)),
+            Err(error) => Ok(Err(error)),
         },
     }
 }

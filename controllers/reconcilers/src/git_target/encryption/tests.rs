@@ -21,7 +21,7 @@ fn asked(encryption: Value) -> Result<Option<Asked>, EncryptionError> {
     asked::read(&place("team-a/apps"), &target)
 }
 
-/// What is asked for with a Secret `keys` and these recipients.
+/// The encryption settings for a Secret `keys` and these recipients.
 fn with_secret(recipients: Value) -> Asked {
     let age = json!({"enabled": true, "recipients": recipients});
     let encryption = json!({"provider": "sops", "secretRef": {"name": "keys"}, "age": age});
@@ -49,9 +49,9 @@ fn usable(asked: &Asked, secret: &Secret) -> Keys {
     }
 }
 
-fn fault(asked: &Asked, secret: Option<&Secret>) -> (EncryptionProblem, String) {
+fn error(asked: &Asked, secret: Option<&Secret>) -> (EncryptionProblem, String) {
     match found(asked, secret) {
-        Found::Faulty(fault) => (fault.kind, fault.message),
+        Found::Faulty(error) => (error.kind, error.message),
         other => panic!("{other:?}"),
     }
 }
@@ -92,15 +92,15 @@ fn an_invalid_encryption_spec_names_its_field() {
             "publicKeys[1]: ",
         ),
     ] {
-        let fault = asked(encryption).unwrap_err();
-        assert_eq!(fault.kind, EncryptionProblem::InvalidConfig);
-        assert!(fault.message.contains(expected), "{}", fault.message);
+        let error = asked(encryption).unwrap_err();
+        assert_eq!(error.kind, EncryptionProblem::InvalidConfig);
+        assert!(error.message.contains(expected), "{}", error.message);
     }
     let nobody = asked(enabled(json!({"publicKeys": ["  "]})))
         .unwrap()
         .unwrap();
-    let fault = keys::without_secret(&nobody).unwrap_err();
-    assert!(fault.message.contains("names no recipient"), "{fault:?}");
+    let error = keys::without_secret(&nobody).unwrap_err();
+    assert!(error.message.contains("names no recipient"), "{error:?}");
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn recipients_combine_public_keys_and_the_keys_of_the_secret() {
     assert_eq!(keys.identities.recipients(), [ours.recipient()].into());
     assert!(keys.message().contains("2 recipients"));
     assert_eq!(keys.reminder, None);
-    // Without extraction the keys only open what is there.
+    // Without `extractFromSecret`, the Secret's keys are used only to decrypt.
     let opened = with_secret(json!({"publicKeys": [public]}));
     let keys = usable(&opened, &secret(&[("age.agekey", text(&ours).as_bytes())]));
     assert_eq!(keys.recipients, [theirs.recipient()].into());
@@ -145,17 +145,17 @@ fn a_missing_key_is_generated_only_with_generate_when_missing() {
     assert!(matches!(found(&make, None), Found::NoKey));
     assert!(matches!(found(&make, Some(&secret(&[]))), Found::NoKey));
     let extract = with_secret(json!({"extractFromSecret": true}));
-    let (kind, message) = fault(&extract, None);
+    let (kind, message) = error(&extract, None);
     assert_eq!(kind, EncryptionProblem::SecretCreateDisabled);
     assert!(message.contains("team-a/keys does not exist"), "{message}");
-    let (kind, message) = fault(&extract, Some(&secret(&[("key.txt", b"x")])));
+    let (kind, message) = error(&extract, Some(&secret(&[("key.txt", b"x")])));
     assert_eq!(kind, EncryptionProblem::InvalidConfig);
     assert!(
         message.contains("no entry that ends in .agekey"),
         "{message}"
     );
     let key = NewIdentity::generate().recipient().to_string();
-    let (kind, _) = fault(&with_secret(json!({"publicKeys": [key]})), None);
+    let (kind, _) = error(&with_secret(json!({"publicKeys": [key]})), None);
     assert_eq!(kind, EncryptionProblem::MissingSecret);
 }
 
@@ -169,7 +169,7 @@ fn an_invalid_key_error_names_the_entry_without_its_content() {
         &[0xff, 0xfe],
     ];
     for content in contents {
-        let (kind, message) = fault(&asked, Some(&secret(&[("bad.agekey", content)])));
+        let (kind, message) = error(&asked, Some(&secret(&[("bad.agekey", content)])));
         assert_eq!(kind, EncryptionProblem::InvalidConfig);
         assert!(message.contains("entry bad.agekey"), "{message}");
         assert!(!message.to_uppercase().contains("HUNTER2"), "{message}");

@@ -24,7 +24,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use super::super::connector::{Connector, Resolver};
 use super::super::watch_pool::{Sent, WatchPool};
 use super::super::{WriteFence, builder};
-use super::{PATIENCE, config, runtime, watch};
+use super::{TIMEOUT, config, runtime, watch};
 
 async fn client(control_plane: &ControlPlane, user: Value) -> Result<Client> {
     let mut config: Config = config(control_plane.admin()).await?;
@@ -32,7 +32,7 @@ async fn client(control_plane: &ControlPlane, user: Value) -> Result<Client> {
     Ok(builder(&config, WriteFence::default()).await?.build())
 }
 
-/// Waits until the API server takes the client for this user.
+/// Waits until the API server authenticates the client as this user.
 async fn becomes(client: &Client, user: &str) -> Result<()> {
     let (api, review) = (Api::all(client.clone()), SelfSubjectReview::default());
     let poll = async {
@@ -45,7 +45,7 @@ async fn becomes(client: &Client, user: &str) -> Result<()> {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    let found = tokio::time::timeout(PATIENCE, poll).await;
+    let found = tokio::time::timeout(TIMEOUT, poll).await;
     found.with_context(|| format!("the client is not {user}"))
 }
 
@@ -106,7 +106,8 @@ async fn expired_and_rejected_credentials_are_renewed(control_plane: &ControlPla
     becomes(&client(control_plane, user).await?, "fifth").await
 }
 
-/// Reissues a certificate as X.509 version 1, which has neither the version field nor extensions. rcgen cannot make one.
+/// Reissues a certificate as X.509 version 1, which has neither the version field nor extensions. rcgen cannot make
+/// one.
 fn as_version_1(pem: &str, authority: &Authority) -> Result<String> {
     let element = |tag: u8, content: &[u8]| {
         let length = match content.len().to_be_bytes() {

@@ -26,7 +26,7 @@ use super::WriteFence;
 
 type Watch = BoxStream<'static, kube::Result<WatchEvent<ConfigMap>>>;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn runtime() -> Result<Runtime> {
     let _installed = rustls::crypto::ring::default_provider().install_default();
@@ -48,7 +48,7 @@ async fn config_maps(config: &Config) -> Result<Api<ConfigMap>> {
 
 async fn watch(api: &Api<ConfigMap>) -> Result<Watch> {
     let parameters = WatchParams::default().labels("test").disable_bookmarks();
-    let events = tokio::time::timeout(PATIENCE, api.watch(&parameters, "0")).await??;
+    let events = tokio::time::timeout(TIMEOUT, api.watch(&parameters, "0")).await??;
     Ok(events.boxed())
 }
 
@@ -61,7 +61,7 @@ async fn create(api: &Api<ConfigMap>, name: &str, bytes: usize) -> Result<()> {
 }
 
 async fn added(watch: &mut Watch) -> Result<String> {
-    let event = tokio::time::timeout(PATIENCE, watch.next()).await?;
+    let event = tokio::time::timeout(TIMEOUT, watch.next()).await?;
     match event.context("the watch ended")?? {
         WatchEvent::Added(object) => Ok(object.name_any()),
         other => bail!("unexpected event: {other:?}"),
@@ -97,7 +97,7 @@ fn watches_share_connections_without_stalling_each_other() -> Result<()> {
 
         // Broken connections are replaced, although their watches are still held.
         for watch in &mut watches {
-            while let Some(Ok(_)) = tokio::time::timeout(PATIENCE, watch.next()).await? {}
+            while let Some(Ok(_)) = tokio::time::timeout(TIMEOUT, watch.next()).await? {}
         }
         assert!(watch(&api).await.is_err());
         forwarder.repair();
@@ -145,7 +145,7 @@ fn a_connection_that_falls_silent_fails_its_watch() -> Result<()> {
             watch = watch(&api) => watch?,
             ended = forward => bail!("the connection ended: {ended:?}"),
         };
-        let event = tokio::time::timeout(PATIENCE * 2, watch.next()).await?;
+        let event = tokio::time::timeout(TIMEOUT * 2, watch.next()).await?;
         assert!(matches!(event, Some(Err(_))), "{event:?}");
         Ok(())
     })

@@ -1,4 +1,4 @@
-//! What happened before a snapshot, and how far a watch lets its checkpoint advance.
+//! Recovery of events before a snapshot, and checkpoint advancement.
 
 use super::*;
 use crate::checkpoint::Checkpoint;
@@ -27,11 +27,11 @@ fn from(published: u64) -> ResumePoint {
     }
 }
 
-impl Bench {
+impl WatchFixture {
     /// Returns what the branch gets before the watch is idle.
     async fn delivered(&mut self) -> Vec<String> {
         tokio::time::sleep(Duration::from_secs(20)).await;
-        std::iter::from_fn(|| self.told.try_recv().ok()).collect()
+        std::iter::from_fn(|| self.received.try_recv().ok()).collect()
     }
 
     fn version(&self) -> Option<u64> {
@@ -41,13 +41,13 @@ impl Bench {
 
 #[tokio::test(start_paused = true)]
 async fn a_resync_delivers_the_events_that_its_snapshot_skipped() {
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::Stream(vec![added("a", 1), added("b", 2), end(2)]),
         Answer::Stream(vec![added("a", 4), end(5), added("c", 6)]),
         Answer::History(vec![deleted("b", 3), modified("a", 4), added("c", 6)]),
         Answer::Stream(vec![added("a", 4), added("c", 6), end(7)]),
     ]);
-    bench.resync.notify_one();
+    fixture.resync.notify_one();
     let expected = [
         "snapshot [a b] at 2",
         "DELETE b",
@@ -55,21 +55,24 @@ async fn a_resync_delivers_the_events_that_its_snapshot_skipped() {
         "snapshot [a] at 5",
         "CREATE c",
     ];
-    assert_eq!(bench.delivered().await, expected);
-    bench.resync.notify_one();
-    assert_eq!(bench.delivered().await, ["snapshot [a c] at 7"]);
+    assert_eq!(fixture.delivered().await, expected);
+    fixture.resync.notify_one();
+    assert_eq!(fixture.delivered().await, ["snapshot [a c] at 7"]);
     assert_eq!(
-        bench.api.requests(),
+        fixture.api.requests(),
         ["replay", "replay", "history 2", "replay"],
         "nothing differed the second time"
     );
-    assert_eq!(bench.counted("watch_recovery_total", "type_reconcile"), 2.0);
+    assert_eq!(
+        fixture.counted("watch_recovery_total", "type_reconcile"),
+        2.0
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_outage_is_followed_by_a_list_that_is_delivered_only_if_history_does_not_explain_it() {
     let outage = || Answer::ApiError(ApiError::unavailable("no connection"));
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::Closing(vec![added("a", 1), added("b", 2), end(2)]),
         outage(),
         Answer::Closing(vec![added("a", 3), added("b", 2), end(9)]),
@@ -80,7 +83,7 @@ async fn an_outage_is_followed_by_a_list_that_is_delivered_only_if_history_does_
         Answer::History(Vec::new()),
     ]);
     assert_eq!(
-        bench.delivered().await,
+        fixture.delivered().await,
         [
             "snapshot [a b] at 2",
             "UPDATE a",
@@ -106,7 +109,7 @@ async fn a_new_watch_takes_only_the_deletions_of_objects_that_are_still_absent()
         terminating("stuck", 16),
         end(20),
     ];
-    let mut bench = Bench::resumed(
+    let mut fixture = WatchFixture::resumed(
         [Answer::Stream(listed), Answer::History(history)],
         None,
         vec![from(10)],
@@ -116,8 +119,8 @@ async fn a_new_watch_takes_only_the_deletions_of_objects_that_are_still_absent()
         "recovered DELETE gone",
         "snapshot [back edited] at 20",
     ];
-    assert_eq!(bench.delivered().await, expected);
-    assert_eq!(bench.version(), Some(20));
+    assert_eq!(fixture.delivered().await, expected);
+    assert_eq!(fixture.version(), Some(20));
 }
 
 #[tokio::test(start_paused = true)]
@@ -125,9 +128,9 @@ async fn history_that_is_gone_or_runs_backwards_is_a_gap() {
     let mut discarded = from(0);
     discarded.checkpoint.published = None;
     for (point, requests) in [(from(10), 2), (from(30), 1), (discarded, 1)] {
-        let mut bench = Bench::resumed([Answer::Stream(vec![end(20)])], None, vec![point]);
-        assert_eq!(bench.delivered().await, ["snapshot [] at 20 after a gap"]);
-        assert_eq!(bench.api.requests().len(), requests);
+        let mut fixture = WatchFixture::resumed([Answer::Stream(vec![end(20)])], None, vec![point]);
+        assert_eq!(fixture.delivered().await, ["snapshot [] at 20 after a gap"]);
+        assert_eq!(fixture.api.requests().len(), requests);
     }
 }
 
@@ -139,13 +142,14 @@ async fn an_inherited_checkpoint_recovers_nothing_outside_its_collection() {
         Answer::Stream(vec![end(20)]),
         Answer::History(vec![deleted("gone", 20)]),
     ];
-    let mut bench = Bench::resumed(answers, None, vec![point]);
-    assert_eq!(bench.delivered().await, ["snapshot [] at 20"]);
+    let mut fixture = WatchFixture::resumed(answers, None, vec![point]);
+    assert_eq!(fixture.delivered().await, ["snapshot [] at 20"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_same_objects_as_at_a_clean_stop_need_no_history() {
-    let mut first = Bench::start([Answer::Stream(vec![added("a", 1), end(2), added("b", 3)])]);
+    let mut first =
+        WatchFixture::start([Answer::Stream(vec![added("a", 1), end(2), added("b", 3)])]);
     first.delivered().await;
     let cursor = first.cursor.clone();
     first.stopped().await;
@@ -155,7 +159,7 @@ async fn the_same_objects_as_at_a_clean_stop_need_no_history() {
         (vec![added("a", 1), added("b", 8), end(9)], 1),
         (vec![added("a", 1), end(9)], 2),
     ] {
-        let mut next = Bench::resumed([Answer::Stream(listed)], None, vec![point.clone()]);
+        let mut next = WatchFixture::resumed([Answer::Stream(listed)], None, vec![point.clone()]);
         next.delivered().await;
         assert_eq!(next.api.requests().len(), requests);
     }
@@ -171,24 +175,24 @@ async fn the_cursor_stays_behind_a_held_deletion_which_a_stop_waits_for() {
             deleted("a", 5),
             added("c", 6),
         ];
-        let mut bench = Bench::attributed([Answer::Stream(events)], Some(&resolver()));
-        assert_eq!(bench.delivered().await, ["snapshot [a] at 2"]);
-        assert_eq!(bench.version(), Some(4));
-        assert!(bench.cursor.borrow().oldest_unaccepted.is_some());
-        bench.branch.paused.store(true, Ordering::SeqCst);
+        let mut fixture = WatchFixture::attributed([Answer::Stream(events)], Some(&resolver()));
+        assert_eq!(fixture.delivered().await, ["snapshot [a] at 2"]);
+        assert_eq!(fixture.version(), Some(4));
+        assert!(fixture.cursor.borrow().oldest_unaccepted.is_some());
+        fixture.branch.paused.store(true, Ordering::SeqCst);
         if is_cancelled {
-            bench.cancel.cancel();
+            fixture.cancel.cancel();
         } else {
-            bench.stop.cancel();
+            fixture.stop.cancel();
             tokio::time::sleep(Duration::from_secs(600)).await;
-            bench.branch.paused.store(false, Ordering::SeqCst);
-            bench.branch.resumed.notify_one();
+            fixture.branch.paused.store(false, Ordering::SeqCst);
+            fixture.branch.resumed.notify_one();
         }
-        assert_eq!(bench.ended().await, WatchEnd::Stopped);
+        assert_eq!(fixture.ended().await, WatchEnd::Stopped);
         let outcome = (
-            bench.delivered().await.len(),
-            bench.version(),
-            bench.cursor.borrow().objects.is_some(),
+            fixture.delivered().await.len(),
+            fixture.version(),
+            fixture.cursor.borrow().objects.is_some(),
         );
         assert_eq!(
             outcome,
@@ -203,30 +207,30 @@ async fn the_cursor_stays_behind_a_held_deletion_which_a_stop_waits_for() {
 
 #[tokio::test(start_paused = true)]
 async fn deletions_between_a_restart_of_the_server_and_the_reconnect_are_recovered() {
-    let mut bench = Bench::start([
+    let mut fixture = WatchFixture::start([
         Answer::Breaking(
             vec![added("a", 1), added("b", 2), end(2)],
             ApiError::unavailable("restarting"),
         ),
         Answer::Stream(vec![added("a", 702), end(1000)]),
     ]);
-    *bench.api.cache.lock().unwrap() = Some((700, vec![deleted("b", 701), modified("a", 702)]));
-    assert_eq!(bench.told().await, "snapshot [a b] at 2");
-    assert_eq!(bench.told().await, "recovered DELETE b");
-    assert_eq!(bench.told().await, "snapshot [a] at 1000");
+    *fixture.api.cache.lock().unwrap() = Some((700, vec![deleted("b", 701), modified("a", 702)]));
+    assert_eq!(fixture.received().await, "snapshot [a b] at 2");
+    assert_eq!(fixture.received().await, "recovered DELETE b");
+    assert_eq!(fixture.received().await, "snapshot [a] at 1000");
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_inherited_checkpoint_is_read_under_its_own_selector() {
     let mut point = from(10);
     point.collection.selector = serde_json::from_value(json!("tier=a")).unwrap();
-    let mut bench = Bench::resumed(
+    let mut fixture = WatchFixture::resumed(
         [Answer::Stream(vec![end(20)]), Answer::History(Vec::new())],
         None,
         vec![point],
     );
-    bench.delivered().await;
-    assert_eq!(bench.api.requests(), ["replay", "history 10 tier=a"]);
+    fixture.delivered().await;
+    assert_eq!(fixture.api.requests(), ["replay", "history 10 tier=a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -238,10 +242,10 @@ async fn a_resync_during_the_first_read_of_history_starts_it_again() {
         listed(),
         Answer::History(vec![deleted("gone", 20)]),
     ];
-    let mut bench = Bench::resumed(answers, None, vec![from(10)]);
-    bench.resync.notify_one();
+    let mut fixture = WatchFixture::resumed(answers, None, vec![from(10)]);
+    fixture.resync.notify_one();
     assert_eq!(
-        bench.delivered().await,
+        fixture.delivered().await,
         ["recovered DELETE gone", "snapshot [] at 20"]
     );
 }

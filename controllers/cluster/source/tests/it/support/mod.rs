@@ -1,4 +1,4 @@
-//! A source in front of a real API server, and a branch that notes what it is given.
+//! Fixtures that run a source against a real API server, with a recording sink.
 #![allow(dead_code, reason = "each test program uses the part that it needs")]
 
 pub(crate) mod recorder;
@@ -29,13 +29,13 @@ use recorder::Recorder;
 /// How long anything may take before a test gives up.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The control plane that tests share that do not break it. It records audit events.
+/// The control plane shared by non-destructive tests. It records audit events.
 pub(crate) fn shared() -> &'static ControlPlane {
     static SHARED: OnceLock<ControlPlane> = OnceLock::new();
     SHARED.get_or_init(|| ControlPlane::builder().audit_log().start().unwrap())
 }
 
-/// Waits until the probe answers.
+/// Polls until the probe returns `Some`.
 pub(crate) async fn eventually<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let started = Instant::now();
     loop {
@@ -75,15 +75,15 @@ pub(crate) fn settings() -> Settings {
     }
 }
 
-/// A namespace with an administrator who writes to it and a user of our own who may read it.
-pub(crate) struct Corner {
+/// A namespace with an administrator for writes and a dedicated user for the source.
+pub(crate) struct TestNamespace {
     pub(crate) control_plane: &'static ControlPlane,
     pub(crate) namespace: String,
     pub(crate) admin: Kubectl,
     pub(crate) user: String,
 }
 
-impl Corner {
+impl TestNamespace {
     /// Creates the namespace. `purpose` has to differ between tests that share a control plane.
     pub(crate) fn new(control_plane: &'static ControlPlane, purpose: &str) -> Self {
         let admin = control_plane.as_admin().unwrap();
@@ -186,7 +186,7 @@ fn namespace(name: &str) -> Namespace {
     Namespace::new(name).unwrap()
 }
 
-/// A source that runs.
+/// A running source actor.
 pub(crate) struct RunningSource {
     pub(crate) handle: SourceHandle,
     pub(crate) view: Reader<SourceView>,

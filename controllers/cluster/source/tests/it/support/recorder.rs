@@ -1,4 +1,4 @@
-//! A branch that notes what it is given, one line each.
+//! A sink that records one line per delivery.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -21,7 +21,7 @@ impl Recorder {
         Arc::default()
     }
 
-    /// Answers from now on that the branch is gone.
+    /// Closes the sink, as if the branch were deleted.
     pub(crate) fn close(&self) {
         self.closed.store(true, Ordering::SeqCst);
     }
