@@ -201,7 +201,8 @@ fn ungranted_status(
             PlacementStatus::new(planned, commit, Content::Hidden)
         }
         Operation::Upsert | Operation::Delete => {
-            let message = "the KubeProvider does not let this target mirror the object, so what Git has of it is not shown";
+            let message = "the KubeProvider does not let this target mirror the object, so its document in Git is not \
+                           shown";
             unknown_status(planned, ("NotGranted", message), commit)
         }
     };

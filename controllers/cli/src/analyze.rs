@@ -180,7 +180,8 @@ fn package_notes(directory: &Path, folder: &Folder) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(path) = folder.jsonnet_file().filter(|_| folder.accept().is_ok()) {
         notes.push(format!(
-            "{path} is Jsonnet, which is not evaluated; a watched object that it makes would get a document too"
+            "{path} is Jsonnet, which is not evaluated; a watched object that it generates would also be written as a \
+             manifest"
         ));
     }
     let directory = directory.canonicalize().unwrap_or_default();

@@ -211,7 +211,7 @@ impl Types {
             })?;
         if is_never_mirrored(&type_id) {
             return Err(format!(
-                "--collection {text:?}: the type {type_id} is never mirrored, so nothing of it is swept"
+                "--collection {text:?}: the type {type_id} is never mirrored, so its documents are never pruned"
             ));
         }
         let scope = match (served.namespaced, namespace) {

@@ -288,9 +288,11 @@ fn policy(arguments: &Plan, target: Option<&GitTarget>, types: &Types) -> Result
         (Some(path), _) => ("--path", path),
         (None, Some(target)) => ("--target: spec.path", &*target.spec.path),
         (None, None) => {
-            return Err("--path is missing, or a --target that has one"
-                .to_owned()
-                .into());
+            return Err(
+                "--path is missing; pass it, or a --target that sets spec.path"
+                    .to_owned()
+                    .into(),
+            );
         }
     };
     let folder = FolderPath::new(path.trim_end_matches('/'))
@@ -386,7 +388,7 @@ fn target(file: &Path, path: Option<&str>) -> Result<GitTarget, Problem> {
         .is_some_and(|path| !path.is_null());
     if path.is_none() && !has_path {
         return Err(wrong(
-            "spec.path is missing, and --path too; name the folder, . is the root of the repository"
+            "spec.path is missing and --path is not given; set one of them (. is the repository root)"
                 .to_owned(),
         ));
     }

@@ -412,7 +412,7 @@ impl RetainedReport {
         let ObjectReport { resource, name, .. } = &self.object;
         let why = match &self.field {
             Some(field) => format!(
-                "{}: {} is {} here, and {} made it {}",
+                "{}: {} is {} in the file, but {} set it to {}",
                 self.reason, field.name, field.expected, field.manager, field.live
             ),
             None => self.reason.to_owned(),

@@ -15,7 +15,7 @@ pub struct AuditRoute(String);
 /// A default route that is too long for a URL segment.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the default audit route {namespace}.{name} has {length} characters and at most 253 are served; set \
+    "the default audit route {namespace}.{name} has {length} characters, but the limit is 253; set \
      spec.attribution.auditRoute"
 )]
 pub struct RouteTooLong {

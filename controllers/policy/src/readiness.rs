@@ -237,8 +237,8 @@ impl TargetReadiness {
             StreamGate::NoRules => (
                 Verdict::Progressing,
                 "NoResolvedTypes",
-                "no admitted rule feeds this target; create a WatchRule or ClusterWatchRule that names it, or see \
-                 why those that do are refused"
+                "no admitted rule feeds this target; create a WatchRule or ClusterWatchRule that names it, or check \
+                 the conditions of the existing ones"
                     .to_owned(),
             ),
             StreamGate::NothingServed => {

@@ -22,7 +22,7 @@ pub(crate) fn check_writable(
         return Ok(());
     }
     Err(format!(
-        "it has other entries or another type than Opaque, and lacks the annotation {ALLOW_KEY_GENERATION}=true"
+        "it has other entries or is not of type Opaque, and lacks the annotation {ALLOW_KEY_GENERATION}=true"
     ))
 }
 

@@ -184,11 +184,11 @@ fn nothing_known(settings: &Settings) -> Result<HostKeys, AccessError> {
     }
     let for_all = match &settings.default_known_hosts {
         Some(name) => format!("in ConfigMap {}/{name}", settings.namespace),
-        None => "in a ConfigMap of --default-known-hosts-configmap, which is not set".to_owned(),
+        None => "in --default-known-hosts-configmap (not set)".to_owned(),
     };
     Err(AccessError::HostKeys(format!(
-        "no host key is known: there is none in known_hosts of the credential Secret, in what spec.knownHostsRef \
-         names, and {for_all}; put the output of ssh-keyscan, compared with what the host publishes, into one of them"
+        "no host key is known: none found in known_hosts of the credential Secret, in spec.knownHostsRef, or \
+         {for_all}; verify the output of ssh-keyscan against the host's published keys and add it to one of them"
     )))
 }
 

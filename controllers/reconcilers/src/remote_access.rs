@@ -127,7 +127,8 @@ fn warn_about_host_keys(endpoint: &Endpoint) {
     match &endpoint.host_keys {
         HostKeyTrust::Anybody => tracing::warn!(
             repository = %endpoint.url,
-            "the host key is not checked, because none is given and a flag allows it"
+            "host key verification is skipped: no known_hosts is configured and --insecure-allow-missing-known-hosts \
+             is set"
         ),
         HostKeyTrust::Known(known) if !known.skipped().is_empty() => tracing::warn!(
             repository = %endpoint.url, origin = known.origin(), lines = ?known.skipped(),

@@ -102,7 +102,7 @@ impl Catalogs for CatalogsByTarget {
         let clusters = self.clusters.load_full();
         let cluster = clusters
             .get(target)
-            .ok_or("the target has no source any more")?;
+            .ok_or("the target's source cluster is no longer connected")?;
         // Git jobs run on threads of the runtime that may block.
         let read = cluster
             .connection
@@ -130,7 +130,7 @@ impl Catalogs for CatalogsByTarget {
         let clusters = self.clusters.load_full();
         let cluster = clusters
             .get(target)
-            .ok_or("the target has no source any more")?;
+            .ok_or("the target's source cluster is no longer connected")?;
         let list = cluster
             .connection
             .look_up(served, namespace, name, &cluster.settings);

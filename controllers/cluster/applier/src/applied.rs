@@ -81,7 +81,7 @@ impl Situation<'_> {
         match (self.is_paused, self.dependency, failure) {
             (true, ..) if is_behind => {
                 let message =
-                    "the branch has changes to apply, and spec.paused is set; clear it to go on";
+                    "the branch has changes to apply, and spec.paused is set; clear it to resume";
                 return Applied::blocked(Reason::Paused, message);
             }
             (false, Some(dependency), _) => {

@@ -172,7 +172,7 @@ pub(crate) fn next_step(operation: &Operation, kustomization: &Value, has_suspen
 fn while_resumed(kustomization: &Value) -> Step {
     let failed = |message: &str| Step::Suspend(Some(Outcome::Failed(message.to_owned())));
     if is_suspended(kustomization) {
-        return failed("the Kustomization was suspended before the apply was seen to finish");
+        return failed("the Kustomization was suspended before the result of the apply was known");
     }
     if requested(kustomization).is_none() {
         return failed("the request's annotation was removed from the Kustomization");

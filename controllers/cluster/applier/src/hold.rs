@@ -158,8 +158,8 @@ pub(crate) fn obstacle(applier: &Applier, object: &Value) -> Option<Problem> {
             (
                 Reason::ApplierStopped,
                 format!(
-                    "{applier} was stopped before this claim held it, so nothing is applied; to go on, {remedy}, and \
-                     the claim takes over"
+                    "{applier} was stopped before this claim held it, so nothing is applied; {remedy} to let the \
+                     claim take over"
                 ),
             )
         }

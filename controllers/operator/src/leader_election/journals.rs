@@ -48,7 +48,8 @@ impl Journals {
             Ok(0) => {}
             Ok(changes) => tracing::warn!(
                 changes,
-                "discarded unpublished changes because another replica has led since; use --journal=redis to keep their authors"
+                "discarded unpublished changes because another replica has been the leader in the meantime; use \
+                 --journal=redis to keep their authors"
             ),
             Err(error) => tracing::error!(%error, "cannot discard outdated journals"),
         }

@@ -378,7 +378,7 @@ fn evaluate(
                 (ApplierKind::ArgoCd, _) => (
                     Verdict::Met,
                     Reason::AutomatedSyncOff,
-                    format!("{applier} syncs only when it is asked"),
+                    format!("{applier} syncs only on request"),
                 ),
                 (ApplierKind::Flux, None) => (
                     Verdict::Met,

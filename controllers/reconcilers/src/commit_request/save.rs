@@ -57,12 +57,12 @@ impl Server {
         let ending = match admission::admit(&self.context.stores, origin, &request) {
             Admission::Admitted { .. } if is_restored(&request) => Ending::new(
                 Reason::FinalizeFailed,
-                "the request is a restored or copied one, so nothing was saved again; to save, create a new request \
+                "the request was restored or copied, so it was not executed again; to save, create a new request \
                  without the old labels and annotations",
             ),
             Admission::Admitted { .. } if is_overdue && !is_claimed => Ending::new(
                 Reason::FinalizeFailed,
-                "the request was not acted on within its safety window; create a new request",
+                "the request expired before it was processed; create a new request",
             ),
             Admission::Admitted { target, provider } => {
                 let Some(uid) = place::uid(&request) else {
@@ -235,7 +235,7 @@ impl Server {
                         .await;
                 }
             } else {
-                let message = "the GitTarget did not start a branch writer within the safety window; fix what its \
+                let message = "the GitTarget did not start a branch writer before the request expired; fix what its \
                                conditions report and create a new request";
                 let ending = Ending::new(Reason::FinalizeFailed, message);
                 return self.finish(request, &ending).await;

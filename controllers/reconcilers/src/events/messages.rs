@@ -141,7 +141,7 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 warning: true,
                 reason: "RemovalWithheld".to_owned(),
                 message: format!(
-                    "{object} {what}, because {cause}; if that was meant, make the same change in Git"
+                    "{object} {what}, because {cause}; if that was intended, make the same change in Git"
                 ),
             }
         }
@@ -187,7 +187,7 @@ fn describe_dropped(Dropped { target, why, count }: &Dropped) -> String {
         DropReason::PushRefused => {
             "the host refused the push, and the GitTarget was deleted or lost its grant"
         }
-        DropReason::FolderChanged => "the GitTarget has another folder since the restart",
+        DropReason::FolderChanged => "the GitTarget's folder changed across the restart",
         DropReason::TargetMissing => "the GitTarget was not mirrored within an hour of the restart",
         DropReason::TargetGone | DropReason::Suspended | DropReason::BranchGivenUp => {
             "the GitTarget is no longer mirrored"

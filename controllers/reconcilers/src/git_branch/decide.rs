@@ -187,7 +187,7 @@ fn claim(observed: &Observed, set: &mut ConditionSet) {
             behind: Some(holder),
         } => {
             let message = format!(
-                "GitBranch {holder} holds this branch; let GitTargets name that one, or delete it"
+                "GitBranch {holder} holds this branch; point the GitTargets at it, or delete it"
             );
             set.contribute(Verdict::Stalled, Reason::BranchConflict.as_str(), message);
         }
@@ -240,9 +240,7 @@ fn writer(observed: &Observed, before: &GitBranchStatus, set: &mut ConditionSet)
         }
         Publication::Healthy if recovers(view, before) => {
             let held: usize = view.pending.iter().map(|pending| pending.objects).sum();
-            let text = format!(
-                "the parent branch is back; {held} objects that were held are being published"
-            );
+            let text = format!("the parent branch exists again; publishing {held} held objects");
             set.contribute(
                 Verdict::Progressing,
                 Reason::RecoveringParentBranch.as_str(),
@@ -333,7 +331,7 @@ fn waiting_writes(observed: &Observed, what: &str) -> String {
     let pending = observed.view.as_ref().map_or(0, |view| view.pending.len());
     match pending {
         0 => format!("it {what}"),
-        1 => format!("it {what}; 1 write is being published or refused first"),
-        many => format!("it {what}; {many} writes are being published or refused first"),
+        1 => format!("it {what}; waiting for 1 pending write"),
+        many => format!("it {what}; waiting for {many} pending writes"),
     }
 }

@@ -302,7 +302,8 @@ fn problem(observed: &Observed) -> Option<(Reason, String)> {
     {
         let effect = match kind(observed) {
             None => {
-                "every write is mirrored, an applier's too; set spec.appliedBy to Flux or ArgoCD if it applies this folder, and else to None"
+                "every write is mirrored, including the applier's; set spec.appliedBy to Flux or ArgoCD if it applies \
+                 this folder, otherwise to None"
             }
             Some(_) => {
                 "a removal from its objects is written only if a person is known to have made it"

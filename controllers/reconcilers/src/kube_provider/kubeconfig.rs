@@ -13,7 +13,7 @@ pub(crate) enum KubeConfigError {
     SecretNotFound(String),
     #[error("Secret {secret} has no key {keys}; put the kubeconfig there")]
     KeyNotFound { secret: String, keys: String },
-    #[error("it is not a kubeconfig that can be used: {0}")]
+    #[error("invalid kubeconfig: {0}")]
     Invalid(&'static str),
     #[error("the kubeconfig cannot be used: {0}")]
     Client(ClientError),
@@ -22,7 +22,8 @@ pub(crate) enum KubeConfigError {
     #[error("it sets insecure-skip-tls-verify; write certificate-authority-data instead")]
     InsecureTlsNotAllowed,
     #[error(
-        "it names a file by its path ({0}), which would be a file of the operator; embed the data instead"
+        "it names a file by its path ({0}), which would be read from the operator's file system; embed the data \
+         instead"
     )]
     FileReferenceNotAllowed(&'static str),
 }

@@ -179,7 +179,7 @@ fn resolved(observed: &Observed, invalid: Option<RuleRefusal>, set: &mut Conditi
         .and_then(|streams| streams.rules.get(&observed.key));
     match resolution {
         None => {
-            let message = "the types of the source cluster are not matched with the rule yet";
+            let message = "the rule has not been resolved against the source cluster's types yet";
             set.gate(type_, Verdict::Unknown, Reason::Checking.as_str(), message);
         }
         Some(RuleResolution::NotAllowed { message }) => {

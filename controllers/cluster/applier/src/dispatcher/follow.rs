@@ -183,7 +183,7 @@ impl Dispatcher {
         };
         let (_, is_patched) = api.update(&self.applier, patch).await?;
         if !is_patched {
-            let message = "somebody else took over the Kustomization during the apply";
+            let message = "another client took over the Kustomization during the apply";
             return Ok(Some(Outcome::Failed(message.to_owned())));
         }
         if let Some(running) = &mut self.running {
@@ -247,7 +247,8 @@ impl Dispatcher {
                 }
             },
             Outcome::Partial => {
-                let message = "somebody else's sync applied only a part of the folder";
+                let message =
+                    "a sync that this claim did not request applied only part of the folder";
                 (Outcome::Partial, Err(message.to_owned()))
             }
             Outcome::Waiting(message) => (Outcome::Waiting(message.clone()), Err(message)),

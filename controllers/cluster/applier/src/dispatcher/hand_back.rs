@@ -103,7 +103,7 @@ impl Dispatcher {
         if let (_, true) = restored.await.map_err(describe)? {
             let state = match is_paused {
                 true => "stays stopped, because the claim was paused",
-                false => "is as it was before the claim",
+                false => "was restored to its state before the claim",
             };
             let message = format!("{} {state}", self.applier);
             tracing::info!(claim = %hold.claim, "{message}");

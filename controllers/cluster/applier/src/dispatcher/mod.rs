@@ -208,7 +208,7 @@ impl Dispatcher {
             HoldStep::Held => {}
             HoldStep::Refused(problem) => return Err(problem),
             HoldStep::Patch(_) => {
-                let message = format!("{} did not keep the hold; retrying", self.applier);
+                let message = format!("the hold on {} was not persisted; retrying", self.applier);
                 return Err(Problem::new(Reason::Unreachable, message));
             }
         }

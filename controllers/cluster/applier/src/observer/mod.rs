@@ -98,8 +98,7 @@ impl Observer {
             let failure = result.err().map(|unread| match unread {
                 Unread::Failed(message) => message,
                 Unread::NoCommit => {
-                    "the branch has not been fetched, so it is not known what the applier builds"
-                        .to_owned()
+                    "the branch has not been fetched, so the applier's build is unknown".to_owned()
                 }
             });
             let since = failure

@@ -365,7 +365,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 event = tokio::time::timeout(idle_timeout, stream.next()) => return match event {
                     Ok(Some(event)) => Ok(event?),
                     Ok(None) => Err(Ended::Closed),
-                    Err(_) => Err(ApiError::unavailable("the connection to the API server went silent").into()),
+                    Err(_) => Err(ApiError::unavailable("the watch timed out: no data from the API server").into()),
                 },
                 () = self.resync.notified() => return Err(Ended::ResyncRequested),
             }
