@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_bound_to_its_key_its_place_and_every_byte() {
+    fn decryption_fails_with_another_key_path_or_ciphertext() {
         let mut random = counting();
         let encrypted = encrypt(
             &key(),
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn every_type_comes_back_and_an_empty_text_stays_empty() {
+    fn every_scalar_type_round_trips_and_an_empty_string_stays_empty() {
         let mut random = counting();
         for value in [
             Scalar::text("x"),
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_that_repeats_itself_does_not_repeat_a_vector() {
+    fn a_repeating_random_source_does_not_repeat_an_iv() {
         let vector = |text: &str, place: &str| {
             let mut zeros = |bytes: &mut [u8]| bytes.fill(0);
             let encrypted = encrypt(&key(), &Scalar::text(text), place, &mut zeros);
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn other_text_is_no_encrypted_value() {
+    fn malformed_ciphertext_is_not_parsed() {
         for text in ["", "x", "ENC[AES256_GCM,data:,iv:,tag:,type:]", "ENC[x]"] {
             assert!(!is_ciphertext(text));
         }

@@ -191,11 +191,11 @@ impl EncryptedDocument {
             object: wanted,
             ciphertext: &ciphertext,
         };
-        let judged = fingerprint::compare(key, self.metadata.fingerprint.as_deref(), &covered);
-        if judged == FingerprintMatch::Unchanged && !self.looks_like(wanted) {
+        let checked = fingerprint::compare(key, self.metadata.fingerprint.as_deref(), &covered);
+        if checked == FingerprintMatch::Unchanged && !self.looks_like(wanted) {
             return FingerprintMatch::Changed;
         }
-        judged
+        checked
     }
 
     /// Checks without a key that the encrypted values were written together. A file last written by sops has no

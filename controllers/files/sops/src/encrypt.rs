@@ -307,7 +307,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn encrypted_comments_go_and_all_others_stay() {
+    fn only_encrypted_comments_are_removed() {
         assert_eq!(
             without_encrypted_comments(
                 "# top\ndata:\n    #ENC[AES256_GCM,data:x]\n    a: b #ENC[AES256_GCM,data:x]\n    c: d # e\n"

@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fingerprint_tells_the_same_from_everything_else() {
+    fn a_fingerprint_matches_only_the_same_content_and_key() {
         let key = FingerprintKey::new(&[1; 32]).unwrap();
         let object = json!({"a": 1.0, "b": {"c": "x", "d": [true, null]}});
         let other = json!({"a": 1, "b": {"c": "y", "d": [true, null]}});
@@ -236,12 +236,12 @@ mod tests {
         };
         let wanted = covered(&here, &object, &encrypted);
         let text = make(&key, &wanted, &mut counting());
-        let judged =
+        let checked =
             |key: &FingerprintKey, covered: &Covered<'_>| compare(key, Some(&text), covered);
-        assert_eq!(judged(&key, &wanted), FingerprintMatch::Unchanged);
+        assert_eq!(checked(&key, &wanted), FingerprintMatch::Unchanged);
         let reread = json!({"b": {"d": [true, null], "c": "x"}, "a": 1});
         assert_eq!(
-            judged(&key, &covered(&here, &reread, &encrypted)),
+            checked(&key, &covered(&here, &reread, &encrypted)),
             FingerprintMatch::Unchanged
         );
         for changed in [
@@ -249,12 +249,12 @@ mod tests {
             covered(&there, &object, &encrypted),
             covered(&here, &object, &merged),
         ] {
-            assert_eq!(judged(&key, &changed), FingerprintMatch::Changed);
+            assert_eq!(checked(&key, &changed), FingerprintMatch::Changed);
             let is_merged = changed.ciphertext != encrypted;
             assert_eq!(is_of(&text, changed.ciphertext), !is_merged);
         }
         let stranger = FingerprintKey::new(&[2; 32]).unwrap();
-        assert_eq!(judged(&stranger, &wanted), FingerprintMatch::Unknown);
+        assert_eq!(checked(&stranger, &wanted), FingerprintMatch::Unknown);
         let tag = format!("{KEY}{}", key.tag());
         assert!(text.contains(&tag));
         let untagged = text.replace(&tag, "");

@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_opens_with_its_key_at_its_place_and_nowhere_else() {
+    fn a_record_decrypts_only_with_its_key_and_associated_data() {
         let mut random = counting();
         let encrypted = key(1).encrypt(b"the password", b"7", &mut random);
         assert!(!encrypted.windows(8).any(|part| part == b"password"));

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_that_nothing_changes_stays_as_it_is() {
+    fn an_unchanged_sops_block_round_trips_with_unknown_fields() {
         let document = block(json!({"unknown": {"a": 1}, "gitops_reverser": "f"}));
         let metadata = Metadata::read(&document).unwrap();
         assert_eq!(metadata.block(), document["sops"]);
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_that_somebody_else_must_open_is_refused_by_name() {
+    fn an_unsupported_or_malformed_sops_block_is_rejected() {
         for (extra, message) in [
             (
                 json!({"kms": [{"arn": "x"}]}),

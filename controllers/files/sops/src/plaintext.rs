@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plaintext_is_not_shown() {
+    fn debug_output_hides_plaintext() {
         let plaintext = Plaintext::new(json!({"data": "hunter2"}).as_object().unwrap().clone());
         assert!(!format!("{plaintext:?}").contains("hunter2"));
     }

@@ -23,7 +23,7 @@ pub(crate) fn draw<const N: usize>(source: &mut dyn RandomSource) -> [u8; N] {
 pub(crate) mod tests {
     use super::*;
 
-    /// A source that repeats itself from run to run and never within one.
+    /// A deterministic source that never repeats within a run.
     pub(crate) fn counting() -> impl RandomSource {
         let mut next = 0_u8;
         move |bytes: &mut [u8]| {
@@ -35,7 +35,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn every_draw_asks_the_source() {
+    fn every_draw_reads_new_bytes_from_the_source() {
         let mut source = counting();
         assert_ne!(draw::<4>(&mut source), draw::<4>(&mut source));
     }

@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn what_two_readers_may_read_differently_is_refused_with_its_line() {
+    fn ambiguous_yaml_is_rejected_with_its_line() {
         for (text, line) in [
             ("a: 1\n---\nb: 2\n", 3),
             ("a: &x 1\n", 1),

@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_is_matched_with_every_key_on_the_way() {
+    fn a_rule_is_matched_against_every_key_of_the_path() {
         for (fields, path, encrypted) in [
             (
                 json!({"encrypted_regex": "^(data|stringData)$"}),
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_no_rule_can_tell_from_metadata_is_refused_by_name() {
+    fn a_top_level_key_that_collides_with_metadata_is_rejected() {
         for key in RESERVED_KEYS {
             let object = map(
                 json!({"apiVersion": "v1", "kind": "Vault", "metadata": {"name": "a"}, (key): 1}),
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_that_leaves_a_value_clear_or_hides_the_identity_is_refused_by_name() {
+    fn a_rule_that_leaves_plaintext_or_encrypts_the_identity_is_rejected() {
         let object = map(json!({
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"},
             "data": {"a": "x", "b": "y", "empty": "", "none": null}
@@ -438,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_that_cannot_be_followed_is_refused_by_name() {
+    fn an_unsupported_encryption_rule_is_rejected() {
         for (fields, message) in [
             (
                 json!({"encrypted_regex": "a", "encrypted_suffix": "b"}),

@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_scalars_mean_what_the_real_tool_takes_them_for() {
+    fn plain_scalars_resolve_as_in_sops() {
         for (text, expected) in [
             ("", "null"),
             ("~", "null"),
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn json_goes_in_and_comes_out() {
+    fn json_scalars_round_trip() {
         for value in [
             Value::from("x"),
             Value::from(""),

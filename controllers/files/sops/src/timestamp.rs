@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_moment_is_written_in_utc() {
+    fn a_timestamp_is_formatted_in_utc() {
         for (wall, text) in [
             (0, "1970-01-01T00:00:00Z"),
             (951_782_399_999, "2000-02-28T23:59:59Z"),
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn timestamps_are_read_as_the_real_tool_reads_them() {
+    fn timestamps_are_parsed_as_in_sops() {
         for (text, expected) in [
             ("2024-01-02", Some("2024-01-02T00:00:00Z")),
             ("2024-1-2", Some("2024-01-02T00:00:00Z")),

@@ -364,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_that_turns_into_something_else_leaves_those_behind_it_in_place() {
+    fn replacing_an_item_keeps_later_items_paired() {
         let old = json!([{"name": "a", "weight": 1}, {"name": "b", "weight": 1}]);
         let new = json!(["text", {"name": "b", "weight": 2}]);
         let steps = steps(old, new);
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn items_without_a_key_are_found_again_where_they_moved() {
+    fn reordered_items_without_a_key_are_matched_by_value() {
         let found =
             |old: Value, new: Value| counterparts(old.as_array().unwrap(), new.as_array().unwrap());
         let (a, b, c) = (

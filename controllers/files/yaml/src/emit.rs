@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn text_of_several_lines_is_a_block_that_reads_back() {
+    fn multiline_strings_are_written_as_literal_blocks() {
         let text = emit(json!({"data": {
             "a": "one\ntwo\n", "b": "one\ntwo", "c": "one\n\n", "d": "  x\ny\n", "e": "x \ny\n", "f": "\n", "g": "a\r\nb",
         }}));

@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn every_field_has_the_line_that_says_it() {
+    fn fields_map_to_lines_and_back() {
         let text = "# head\na: 1\nlist:\n- x # first\n-\n  name: n\n  map: {k: v,\n    l: w}\ndot.ted:\n  deep: 1\n---\na: &x\n  b: 2\nc: *x\na: 3";
         let field_lines = FieldLines::read(text).unwrap();
         let line = |content: &str| {
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_prints_as_people_write_it() {
+    fn a_path_displays_in_dotted_notation() {
         let root = Way::default();
         let metadata = root.key("metadata");
         let labels = metadata.key("labels");

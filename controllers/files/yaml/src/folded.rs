@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn folded_text_keeps_the_breaks_of_what_stays() {
+    fn a_folded_block_keeps_the_line_breaks_of_unchanged_text() {
         let body = "  one\n  two\n  three\n\n  four\n\n\n  five\n";
         for (text, expected) in [
             (

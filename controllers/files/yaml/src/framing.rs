@@ -170,12 +170,12 @@ mod tests {
     }
 
     #[test]
-    fn a_text_whose_last_value_would_change_takes_no_document() {
+    fn append_fails_if_it_would_change_the_last_value() {
         assert!(append("a: |\n  x", "b: 2\n").is_err());
     }
 
     #[test]
-    fn a_header_alone_keeps_the_mark_and_the_line_ends() {
+    fn only_header_keeps_the_byte_order_mark_and_line_endings() {
         assert_eq!(
             only_header("\u{feff}# a\r\n---\r\nb: 1"),
             "\u{feff}# a\r\n\r\n"
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn the_header_of_a_file_outlives_its_first_document() {
+    fn removing_the_first_document_keeps_the_file_header() {
         let text = "# licence\n\n# about a\na: 1\n\n---\nb: 2\n";
         for eol in ["\n", "\r\n"] {
             let after = remove(&text.replace('\n', eol), &[0]).unwrap();
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn the_other_documents_keep_their_bytes() {
+    fn removing_a_document_keeps_the_bytes_of_the_others() {
         let text = "# head\na: 1\n---\n# two\nb: 2\n--- # odd\nc: 3\n";
         assert_eq!(
             remove(text, &[0]).unwrap(),

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_follows_the_notation_before_it() {
+    fn a_changed_number_keeps_its_radix_and_width() {
         for (before, number, expected) in [
             ("0644", 0o600, "0600"),
             ("0644", 0o7, "0007"),

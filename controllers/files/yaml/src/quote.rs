@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_holds_only_what_it_gives_back() {
+    fn only_strings_that_round_trip_fit_a_literal_block() {
         for text in [
             "a\n",
             "a\nb",

@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_smallest_spelling_that_can_be_edited_comes_first() {
+    fn repairs_are_ordered_by_size_and_skip_ambiguous_documents() {
         let text = "a: 1\n---\n# c\na:\n  x: 1\n  z: 2\n  x: 3 # counts\nb: 0\nb: 1";
         let found = repairs(text, 1);
         assert_eq!(

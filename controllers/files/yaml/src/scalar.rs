@@ -260,7 +260,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plain_scalars_mean_what_kubernetes_reads() {
+    fn plain_scalars_resolve_as_in_kubernetes() {
         let cases = [
             ("", json!(null)),
             ("~", json!(null)),
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn text_that_some_reader_takes_for_another_type_is_ambiguous() {
+    fn strings_that_resemble_other_types_are_ambiguous() {
         for text in [
             "12:30:45",
             "190:20:30.15",

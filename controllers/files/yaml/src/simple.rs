@@ -425,7 +425,7 @@ mod tests {
 
     const FIELDS: [&[&str]; 2] = [&["metadata", "name"], &["items"]];
 
-    /// Reads a text in both ways and says whether it was simple.
+    /// Returns whether the fast path handles the text, and if so asserts that it agrees with the parser.
     fn check_against_parser(text: &str) -> bool {
         let Some(simple) = read(text, &FIELDS) else {
             return false;
@@ -450,14 +450,14 @@ mod tests {
     ];
 
     #[test]
-    fn what_most_manifests_hold_is_simple_and_means_the_same() {
+    fn the_fast_path_handles_common_yaml_and_agrees_with_the_parser() {
         for text in SIMPLE {
             assert!(check_against_parser(text), "{text:?} is not simple");
         }
     }
 
     #[test]
-    fn what_is_not_simple_is_left_to_the_parser() {
+    fn the_fast_path_declines_other_syntax() {
         for text in [
             "",
             "a: 1",
@@ -507,7 +507,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_that_are_nearly_simple_mean_the_same() {
+    fn the_fast_path_agrees_with_the_parser_on_mutated_input() {
         let pieces = [
             " ", "  ", "\n", "- ", "-", ": ", ":", "#", " # c", "'", "\"", "|", "---\n", "k: ",
             "k:\n", "x", "1", "?", "{}", "[", ",", "&a ", "~", "no", "\n\n", "   \n",

@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_conflict_is_seen_in_both_directions() {
+    fn a_branch_name_conflict_is_detected_in_both_directions() {
         let refs = advertised(&[("teams/a", 'a'), ("main", 'b')], None);
         let conflict = |name: &str| {
             refs.name_conflict(&branch(name))

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_call_ends_with_its_cycle_and_has_time_to_do_anything() {
+    fn the_call_timeout_shrinks_to_the_cycle_deadline_but_has_a_minimum() {
         let now = Instant::now();
         let seconds = |left: Option<u64>| {
             let moment = left.map(|left| now + Duration::from_secs(left));

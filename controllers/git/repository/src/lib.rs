@@ -53,7 +53,7 @@ mod tests {
 
     /// Each of these is handed to a blocking thread and back.
     #[test]
-    fn what_a_job_takes_along_can_move_between_threads() {
+    fn types_used_by_git_jobs_are_send() {
         fn movable<T: Send + 'static>() {}
         movable::<Store>();
         movable::<Attempt>();

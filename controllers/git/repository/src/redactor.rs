@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_repeats_our_credential_is_not_repeated() {
+    fn a_credential_echoed_by_the_server_is_redacted() {
         let redactor = basic("s@3/cr+et-7");
         let cases = [
             ("denied for s@3/cr+et-7", "denied for ***"),
@@ -137,7 +137,7 @@ mod tests {
             ),
             ("s%403%2fcr%2bet-7, twice", "***, twice"),
             ("got Ym90OnNAMy9jcitldC03 and left", "got *** and left"),
-            // What is left where the part before it was taken for a user and a password.
+            // The remainder after a prefix was redacted as URL userinfo.
             ("https://***@3/cr+et-7@git.test/", "https://***@git.test/"),
             (
                 "cut off in the middle: s@3/cr",
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_hidden_and_a_password_of_three_letters_is_not_looked_for() {
+    fn a_token_is_redacted_and_a_very_short_password_is_not() {
         let token = Redactor::over(&Credential::Bearer(Secret::new("0123abcd".to_owned())));
         let error = token.error(RemoteError::ServerError {
             status: 500,

@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_of_a_server_become_one_harmless_line() {
+    fn a_server_message_is_sanitized_to_one_line() {
         let cases: [(&[u8], &str); 5] = [
             (
                 b"remote: denied\r\n  by policy\n",
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn the_frame_around_an_explanation_is_left_out() {
+    fn banner_lines_around_a_message_are_dropped() {
         let cases = [
             (
                 "error:\nerror: Deploy Key: 2:bot is not authorized.\nerror:\n",
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_looks_like_a_credential_is_hidden() {
+    fn credential_patterns_are_redacted() {
         let cases = [
             (
                 "remote: push to https://bot:p@ss:word@git.test/x?y=1 first",
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_is_cut() {
+    fn a_long_message_is_truncated() {
         let shown = shown(&b"word ".repeat(100_000));
         assert!(shown.chars().count() <= LONGEST, "{}", shown.len());
         assert!(shown.ends_with('…'));

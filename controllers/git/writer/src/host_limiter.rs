@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn one_host_has_so_many_turns_and_another_one_its_own() {
+    fn permits_are_limited_per_host() {
         let host_limiter = HostLimiter::new(2, LONGEST);
         let at = |url: &str| host_limiter.at_host_of(&repository(url));
         let a = at("https://git.example.com/o/a.git");
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_nobody_speaks_with_is_forgotten() {
+    fn an_unused_host_is_forgotten() {
         let host_limiter = HostLimiter::new(1, LONGEST);
         let kept = host_limiter.at_host_of(&repository("https://a.example.com/o/r"));
         drop(host_limiter.at_host_of(&repository("https://b.example.com/o/r")));
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_conversation_goes_on_without_its_turn() {
+    fn a_long_session_releases_its_permit_and_continues() {
         let host_limiter = HostLimiter::new(1, Duration::from_millis(20));
         let at_host = host_limiter.at_host_of(&repository("https://a.example.com/o/r"));
         let clock = tokio::runtime::Builder::new_current_thread()

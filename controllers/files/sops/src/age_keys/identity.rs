@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_private_key_is_in_no_error_and_no_debug_text() {
+    fn a_private_key_never_appears_in_errors_or_debug_output() {
         let identity = NewIdentity::generate();
         let entry = identity.entry();
         let key = entry.expose().lines().nth(1).unwrap();

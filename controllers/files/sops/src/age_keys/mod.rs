@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_data_key_opens_for_each_of_its_recipients_and_for_nobody_else() {
+    fn only_its_recipients_can_decrypt_a_data_key() {
         let [first, second, stranger] = [(); 3].map(|()| NewIdentity::generate());
         let key = DataKey::new([9; 32]);
         let wrapped: Vec<_> = [&first, &second]

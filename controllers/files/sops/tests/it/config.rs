@@ -1,9 +1,9 @@
-//! For whom a new document is sealed.
+//! The choice of recipients for a new document.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use std::collections::BTreeSet;
 
-use crate::support::Person;
+use crate::support::KeyHolder;
 use model::RepoPath;
 use sops::sops_config::{bootstrap, bootstrapped_for, config_paths};
 use sops::{Creation, Recipient, SopsConfig};
@@ -13,7 +13,7 @@ fn path(text: &str) -> RepoPath {
 }
 
 fn keys() -> [Recipient; 3] {
-    let mut keys = [(); 3].map(|()| Person::new().key.recipient());
+    let mut keys = [(); 3].map(|()| KeyHolder::new().key.recipient());
     keys.sort();
     keys
 }
@@ -22,8 +22,8 @@ fn set<'a>(recipients: impl IntoIterator<Item = &'a Recipient>) -> BTreeSet<Reci
     recipients.into_iter().cloned().collect()
 }
 
-/// Asks a configuration at `apps/.sops.yaml` for `apps/live/a.sops.yaml`.
-fn ask(text: &str, target: &BTreeSet<Recipient>) -> Result<Creation, String> {
+/// Resolves `apps/live/a.sops.yaml` against a configuration at `apps/.sops.yaml`.
+fn resolve(text: &str, target: &BTreeSet<Recipient>) -> Result<Creation, String> {
     let config = SopsConfig::read(&path("apps/.sops.yaml"), text).map_err(|e| e.to_string())?;
     config
         .creation(&path("apps/live/a.sops.yaml"), target)
@@ -77,14 +77,18 @@ fn the_first_matching_rule_names_the_recipients() {
         ("stores: {yaml: {indent: 2}}".to_owned(), target.clone()),
         (String::new(), target.clone()),
     ] {
-        assert_eq!(ask(&text, &target).unwrap().recipients, expected, "{text}");
+        assert_eq!(
+            resolve(&text, &target).unwrap().recipients,
+            expected,
+            "{text}"
+        );
     }
     let text = format!("creation_rules: [{{age: '{a}', mac_only_encrypted: true}}]");
-    assert!(ask(&text, &target).unwrap().mac_only_encrypted);
+    assert!(resolve(&text, &target).unwrap().mac_only_encrypted);
 }
 
 #[test]
-fn a_rule_that_cannot_be_followed_is_refused_by_name() {
+fn an_unsupported_creation_rule_is_rejected() {
     let [a, b, _] = keys();
     let target = set([&a]);
     let lacks = format!("apps/.sops.yaml: creation rule 1 lacks {a}, a recipient of the target");
@@ -125,12 +129,12 @@ fn a_rule_that_cannot_be_followed_is_refused_by_name() {
             "apps/.sops.yaml: line 2: did not find expected node content",
         ),
     ] {
-        assert_eq!(ask(&text, &target).unwrap_err(), message, "{text}");
+        assert_eq!(resolve(&text, &target).unwrap_err(), message, "{text}");
     }
 }
 
 #[test]
-fn the_configuration_that_we_write_follows_the_target() {
+fn the_generated_configuration_tracks_the_recipients_of_the_target() {
     let [a, b, c] = keys();
     let ours = bootstrap(&set([&b, &a]));
     assert!(ours.contains("    encrypted_regex: ^(data|stringData)$\n"));
@@ -138,10 +142,10 @@ fn the_configuration_that_we_write_follows_the_target() {
         "      - age:\n          - \"{a}\"\n          - \"{b}\"\n"
     )));
     assert_eq!(bootstrapped_for(&ours), Some(set([&a, &b])));
-    assert_eq!(ask(&ours, &set([&c])).unwrap().recipients, set([&c]));
+    assert_eq!(resolve(&ours, &set([&c])).unwrap().recipients, set([&c]));
     let edited = ours.replace("stringData", "stringData|other");
     assert_eq!(bootstrapped_for(&edited), None);
-    assert!(ask(&edited, &set([&c])).unwrap_err().contains("lacks"));
+    assert!(resolve(&edited, &set([&c])).unwrap_err().contains("lacks"));
     let config = SopsConfig::read(&path("apps/.sops.yaml"), &ours).unwrap();
     assert!(config.is_ours());
     assert!(config.covers(&path("apps/x/a.sops.yml")).unwrap());
@@ -149,7 +153,7 @@ fn the_configuration_that_we_write_follows_the_target() {
 }
 
 #[test]
-fn the_nearest_configuration_counts() {
+fn the_nearest_configuration_wins() {
     let found = config_paths(&path("apps/live/a.sops.yaml"));
     let expected = ["apps/live/.sops.yaml", "apps/.sops.yaml", ".sops.yaml"].map(path);
     assert_eq!(found, expected);

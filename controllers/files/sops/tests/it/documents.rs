@@ -1,11 +1,11 @@
-//! Sealing, opening and sealing again, without the real tool.
+//! Encryption, decryption and re-encryption, without the `sops` binary.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use crate::support;
 use std::collections::BTreeSet;
 
 use crate::support::{
-    Person, ProductLayout, fingerprint_key, map, plaintexts, secret_id, vault_id,
+    KeyHolder, ProductLayout, fingerprint_key, map, plaintexts, secret_id, vault_id,
 };
 use serde_json::{Map, Value, json};
 use sops::{
@@ -34,9 +34,9 @@ fn new_lines<'a>(before: &str, after: &'a str) -> Vec<&'a str> {
 }
 
 #[test]
-fn a_new_document_looks_like_every_other_one_and_its_block_is_last() {
-    let mut person = Person::new();
-    let text = person.encrypt_new(&secret_id(), &secret());
+fn a_new_document_has_the_canonical_layout_with_the_sops_block_last() {
+    let mut holder = KeyHolder::new();
+    let text = holder.encrypt_new(&secret_id(), &secret());
     let heads: Vec<&str> = text
         .lines()
         .filter(|line| !line.starts_with([' ', '-']))
@@ -55,18 +55,18 @@ fn a_new_document_looks_like_every_other_one_and_its_block_is_last() {
     assert!(text.contains("\n  name: login\n  namespace: team-a\n  labels:\n    app: shop\n"));
     assert!(text.contains("\n  empty: \"\"\n  none: null\n"));
     assert!(text.contains("\n  encrypted_regex: ^(data|stringData)$\n"));
-    assert!(text.contains(&format!("recipient: {}\n", person.key.recipient())));
+    assert!(text.contains(&format!("recipient: {}\n", holder.key.recipient())));
 }
 
 #[test]
-fn the_plaintext_is_in_no_text_error_or_debug_output() {
-    let mut person = Person::new();
+fn plaintext_never_appears_in_files_errors_or_debug_output() {
+    let mut holder = KeyHolder::new();
     let object = secret();
-    let text = person.encrypt_new(&secret_id(), &object);
+    let text = holder.encrypt_new(&secret_id(), &object);
     let document = EncryptedDocument::read(&text).unwrap();
-    let open = document.open(&person.identities()).unwrap();
+    let open = document.open(&holder.identities()).unwrap();
     let clear = with(object.clone(), "/metadata/labels/data", json!({"x": 1}));
-    let refused = person
+    let refused = holder
         .encrypt(None, |encryptor| {
             encryptor.change(&vault_id(), &open, &clear)
         })
@@ -85,10 +85,10 @@ fn the_plaintext_is_in_no_text_error_or_debug_output() {
 
 #[test]
 fn a_changed_value_leaves_the_data_key_and_all_other_ciphertext_alone() {
-    let mut person = Person::new();
-    let before = person.encrypt_new(&secret_id(), &secret());
+    let mut holder = KeyHolder::new();
+    let before = holder.encrypt_new(&secret_id(), &secret());
     let wanted = with(secret(), "/data/password", json!("bmV3LXBhc3N3b3Jk"));
-    let after = person.change(&secret_id(), &before, &wanted).unwrap();
+    let after = holder.change(&secret_id(), &before, &wanted).unwrap();
     let changed: Vec<&str> = new_lines(&before, &after)
         .into_iter()
         .map(|line| line.trim().split(':').next().unwrap())
@@ -97,31 +97,31 @@ fn a_changed_value_leaves_the_data_key_and_all_other_ciphertext_alone() {
         changed,
         ["password", "gitops_reverser", "lastmodified", "mac"]
     );
-    assert_eq!(person.open(&after), wanted);
+    assert_eq!(holder.open(&after), wanted);
 }
 
 #[test]
 fn a_file_keeps_its_own_line_breaks_and_comments() {
-    let mut person = Person::new();
-    let new = person.encrypt_new(&secret_id(), &secret());
+    let mut holder = KeyHolder::new();
+    let new = holder.encrypt_new(&secret_id(), &secret());
     let before =
         format!("# ours\n{}", new.replace("  user:", "  # who\n  user:")).replace('\n', "\r\n");
     let wanted = with(secret(), "/data/password", json!("bmV3LXBhc3N3b3Jk"));
-    let changed = person.change(&secret_id(), &before, &wanted).unwrap();
-    let rewritten = person.rewrite(&secret_id(), &changed, &secret());
+    let changed = holder.change(&secret_id(), &before, &wanted).unwrap();
+    let rewritten = holder.rewrite(&secret_id(), &changed, &secret());
     for (text, object) in [(&changed, &wanted), (&rewritten, &secret())] {
         assert!(text.starts_with("# ours\r\n") && text.contains("  # who\r\n"));
         assert_eq!(text.matches('\n').count(), text.matches("\r\n").count());
-        assert_eq!(&person.open(text), object);
+        assert_eq!(&holder.open(text), object);
     }
 }
 
 #[test]
 fn unchanged_content_is_not_encrypted_again() {
-    let mut person = Person::new();
+    let mut holder = KeyHolder::new();
     for (id, object) in [(secret_id(), secret()), (vault_id(), vault())] {
-        let text = person.encrypt_new(&id, &object);
-        assert_eq!(person.change(&id, &text, &object), None);
+        let text = holder.encrypt_new(&id, &object);
+        assert_eq!(holder.change(&id, &text, &object), None);
         let document = EncryptedDocument::read(&text).unwrap();
         let fingerprint_match = document.fingerprint_match(&id, &object, &fingerprint_key());
         assert_eq!(fingerprint_match, FingerprintMatch::Unchanged);
@@ -142,10 +142,10 @@ fn vault() -> Map<String, Value> {
 }
 
 #[test]
-fn another_type_hides_everything_but_which_object_it_is() {
-    let mut person = Person::new();
+fn a_custom_type_encrypts_everything_but_its_identity() {
+    let mut holder = KeyHolder::new();
     let object = vault();
-    let text = person.encrypt_new(&vault_id(), &object);
+    let text = holder.encrypt_new(&vault_id(), &object);
     for secret in [&object["spec"], &object["extra"]]
         .into_iter()
         .flat_map(plaintexts)
@@ -153,17 +153,17 @@ fn another_type_hides_everything_but_which_object_it_is() {
         assert!(!text.contains(&secret), "{secret} is in {text}");
     }
     assert!(text.contains("encrypted_regex: ^(extra|spec)$"));
-    assert_eq!(person.open(&text)["spec"]["like"], object["spec"]["like"]);
+    assert_eq!(holder.open(&text)["spec"]["like"], object["spec"]["like"]);
 }
 
 #[test]
 fn a_type_that_no_rule_fits_is_refused_by_name() {
-    let mut person = Person::new();
-    let creation = Creation::for_recipients(person.recipients());
+    let mut holder = KeyHolder::new();
+    let creation = Creation::for_recipients(holder.recipients());
     let object = map(
         json!({"apiVersion": "v1", "kind": "Vault", "metadata": {"name": "login"}, "labels": {"a": "b"}}),
     );
-    let refused = person.encrypt(None, |encryptor| {
+    let refused = holder.encrypt(None, |encryptor| {
         encryptor.new_document(&vault_id(), &object, &creation)
     });
     let expected = RuleError::ReservedKey {
@@ -174,9 +174,9 @@ fn a_type_that_no_rule_fits_is_refused_by_name() {
 
 #[test]
 fn without_a_recipient_nothing_is_encrypted() {
-    let mut person = Person::new();
+    let mut holder = KeyHolder::new();
     let creation = Creation::for_recipients(BTreeSet::new());
-    let refused = person.encrypt(None, |encryptor| {
+    let refused = holder.encrypt(None, |encryptor| {
         encryptor.new_document(&secret_id(), &secret(), &creation)
     });
     assert_eq!(refused.unwrap_err(), EncryptError::NoRecipients);
@@ -184,20 +184,20 @@ fn without_a_recipient_nothing_is_encrypted() {
 
 #[test]
 fn a_document_keeps_its_own_recipients_and_rule() {
-    let mut person = Person::new();
-    let mut other = Person::new();
-    let both: BTreeSet<_> = [person.key.recipient(), other.key.recipient()].into();
+    let mut holder = KeyHolder::new();
+    let mut other = KeyHolder::new();
+    let both: BTreeSet<_> = [holder.key.recipient(), other.key.recipient()].into();
     let creation = Creation {
         recipients: both.clone(),
         mac_only_encrypted: true,
     };
-    let encrypted = person.encrypt(None, |encryptor| {
+    let encrypted = holder.encrypt(None, |encryptor| {
         encryptor.new_document(&secret_id(), &secret(), &creation)
     });
     let before = support::text(encrypted.unwrap());
     let wanted = with(secret(), "/data/password", json!("bmV3LXBhc3N3b3Jk"));
-    let changed = person.change(&secret_id(), &before, &wanted).unwrap();
-    let rewritten = person.rewrite(&secret_id(), &changed, &wanted);
+    let changed = holder.change(&secret_id(), &before, &wanted).unwrap();
+    let rewritten = holder.rewrite(&secret_id(), &changed, &wanted);
     for text in [&before, &changed, &rewritten] {
         let document = EncryptedDocument::read(text).unwrap();
         let expected: Vec<&str> = both.iter().map(sops::Recipient::as_str).collect();
@@ -206,22 +206,22 @@ fn a_document_keeps_its_own_recipients_and_rule() {
     }
     assert_eq!(other.open(&rewritten), wanted);
     let again = other.change(&secret_id(), &rewritten, &secret()).unwrap();
-    assert_eq!(person.open(&again), secret());
+    assert_eq!(holder.open(&again), secret());
 }
 
 #[test]
-fn a_recipient_that_we_cannot_seal_for_stops_only_what_needs_a_new_data_key() {
-    let mut person = Person::new();
-    let text = person.encrypt_new(&secret_id(), &secret()).replacen(
+fn an_unsupported_recipient_fails_only_when_a_new_data_key_is_needed() {
+    let mut holder = KeyHolder::new();
+    let text = holder.encrypt_new(&secret_id(), &secret()).replacen(
         "  age:\n",
         "  age:\n    - enc: x\n      recipient: ssh-ed25519 AAAA\n",
         1,
     );
     let wanted = with(secret(), "/data/password", json!("bmV3LXBhc3N3b3Jk"));
-    let changed = person.change(&secret_id(), &text, &wanted).unwrap();
+    let changed = holder.change(&secret_id(), &text, &wanted).unwrap();
     assert!(changed.contains("ssh-ed25519 AAAA"));
     let document = EncryptedDocument::read(&changed).unwrap();
-    let refused = person.encrypt(None, |encryptor| {
+    let refused = holder.encrypt(None, |encryptor| {
         encryptor.rewrite(&secret_id(), &document, &wanted)
     });
     assert_eq!(
@@ -231,9 +231,9 @@ fn a_recipient_that_we_cannot_seal_for_stops_only_what_needs_a_new_data_key() {
 }
 
 #[test]
-fn without_a_private_key_the_fingerprint_tells_what_changed() {
-    let mut person = Person::new();
-    let text = person.encrypt_new(&secret_id(), &secret());
+fn the_fingerprint_detects_changes_without_a_private_key() {
+    let mut holder = KeyHolder::new();
+    let text = holder.encrypt_new(&secret_id(), &secret());
     let key = fingerprint_key();
     let fingerprint_match = |text: &str, object: &Map<String, Value>| {
         let document = EncryptedDocument::read(text).unwrap();
@@ -251,7 +251,7 @@ fn without_a_private_key_the_fingerprint_tells_what_changed() {
         FingerprintMatch::Changed
     );
 
-    let rewritten = person.rewrite(&secret_id(), &text, &wanted);
+    let rewritten = holder.rewrite(&secret_id(), &text, &wanted);
     assert_eq!(
         fingerprint_match(&rewritten, &wanted),
         FingerprintMatch::Unchanged
@@ -292,12 +292,12 @@ fn without_a_private_key_the_fingerprint_tells_what_changed() {
 }
 
 #[test]
-fn a_flipped_byte_fails() {
-    let mut person = Person::new();
-    let text = person.encrypt_new(&secret_id(), &secret());
+fn a_flipped_byte_fails_decryption() {
+    let mut holder = KeyHolder::new();
+    let text = holder.encrypt_new(&secret_id(), &secret());
     let opens = |text: &str| {
         let document = EncryptedDocument::read(text).ok();
-        document.is_some_and(|document| document.open(&person.identities()).is_ok())
+        document.is_some_and(|document| document.open(&holder.identities()).is_ok())
     };
     assert!(opens(&text));
     let mut line_start = 0;
@@ -326,17 +326,17 @@ fn a_flipped_byte_fails() {
     let relabelled = text.replace("app: shop", "app: else");
     let document = EncryptedDocument::read(&relabelled).unwrap();
     assert_eq!(
-        document.open(&person.identities()).unwrap_err(),
+        document.open(&holder.identities()).unwrap_err(),
         OpenError::MacMismatch
     );
 }
 
 #[test]
-fn a_stranger_opens_nothing() {
-    let mut person = Person::new();
-    let text = person.encrypt_new(&secret_id(), &secret());
+fn an_unrelated_key_cannot_decrypt() {
+    let mut holder = KeyHolder::new();
+    let text = holder.encrypt_new(&secret_id(), &secret());
     let document = EncryptedDocument::read(&text).unwrap();
-    for identities in [Identities::default(), Person::new().identities()] {
+    for identities in [Identities::default(), KeyHolder::new().identities()] {
         assert_eq!(
             document.open(&identities).unwrap_err(),
             OpenError::NoIdentity
@@ -345,11 +345,11 @@ fn a_stranger_opens_nothing() {
 }
 
 #[test]
-fn a_number_that_sops_cannot_hold_is_refused_by_its_path() {
-    let mut person = Person::new();
-    let creation = Creation::for_recipients(person.recipients());
+fn a_number_out_of_range_for_sops_is_rejected_with_its_path() {
+    let mut holder = KeyHolder::new();
+    let creation = Creation::for_recipients(holder.recipients());
     let object = with(vault(), "/spec/count", json!(u64::MAX));
-    let refused = person.encrypt(None, |encryptor| {
+    let refused = holder.encrypt(None, |encryptor| {
         encryptor.new_document(&vault_id(), &object, &creation)
     });
     let expected = EncryptError::Number {
@@ -358,10 +358,10 @@ fn a_number_that_sops_cannot_hold_is_refused_by_its_path() {
     assert_eq!(refused.unwrap_err(), expected);
 }
 
-/// A layout that does something else than it is asked for.
-struct Wrong(fn(String) -> String);
+/// A layout that corrupts its output.
+struct CorruptingLayout(fn(String) -> String);
 
-impl Layout for Wrong {
+impl Layout for CorruptingLayout {
     fn write(&self, mapping: &Map<String, Value>) -> String {
         (self.0)(ProductLayout.write(mapping))
     }
@@ -372,9 +372,9 @@ impl Layout for Wrong {
 }
 
 #[test]
-fn a_text_counts_as_encrypted_only_if_it_reads_back_as_what_was_encrypted() {
-    let person = Person::new();
-    let creation = Creation::for_recipients(person.recipients());
+fn encryption_fails_if_the_output_does_not_parse_back() {
+    let holder = KeyHolder::new();
+    let creation = Creation::for_recipients(holder.recipients());
     let encrypt = |layout: &dyn Layout| {
         let mut encryptor = Encryptor {
             layout,
@@ -396,7 +396,7 @@ fn a_text_counts_as_encrypted_only_if_it_reads_back_as_what_was_encrypted() {
         |text: String| format!("{text}---\n"),
     ] {
         assert_eq!(
-            encrypt(&Wrong(wrong)).unwrap_err(),
+            encrypt(&CorruptingLayout(wrong)).unwrap_err(),
             EncryptError::NotExpressible
         );
     }

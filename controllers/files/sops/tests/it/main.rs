@@ -10,5 +10,5 @@ mod config;
 mod documents;
 mod properties;
 mod real_sops;
-mod reported_faults;
+mod regressions;
 mod support;

@@ -1,11 +1,11 @@
-//! Our files in the hands of the real tool, and its files in ours.
+//! Interoperability with the `sops` binary, in both directions.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use std::collections::BTreeSet;
 
-use crate::support::chance;
 use crate::support::real::RealSops;
-use crate::support::{Person, fingerprint_key, map, plaintexts, secret_id, vault_id};
+use crate::support::strategies;
+use crate::support::{KeyHolder, fingerprint_key, map, plaintexts, secret_id, vault_id};
 use model::ResourceId;
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
@@ -47,7 +47,7 @@ fn objects() -> [(ResourceId, Map<String, Value>); 2] {
     [(secret_id(), secret()), (vault_id(), vault())]
 }
 
-/// Says whether two objects are the same to Kubernetes.
+/// Asserts that two objects are equal for Kubernetes.
 #[track_caller]
 fn assert_same(found: &Map<String, Value>, expected: &Map<String, Value>) {
     let (found, expected) = (
@@ -67,16 +67,16 @@ fn with(object: &Map<String, Value>, pointer: &str, value: Value) -> Map<String,
 }
 
 #[test]
-fn the_real_tool_reads_what_we_seal() {
-    let mut person = Person::new();
-    let sops = RealSops::new(&person.key);
+fn sops_decrypts_what_we_encrypt() {
+    let mut holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
     for (id, object) in objects() {
-        let new = person.encrypt_new(&id, &object);
+        let new = holder.encrypt_new(&id, &object);
         assert_same(&sops.decrypt(&new), &object);
         let wanted = with(&object, "/metadata/namespace", json!("team-b"));
-        let changed = person.change(&id, &new, &wanted).unwrap();
+        let changed = holder.change(&id, &new, &wanted).unwrap();
         assert_same(&sops.decrypt(&changed), &wanted);
-        let rewritten = person.rewrite(&id, &changed, &object);
+        let rewritten = holder.rewrite(&id, &changed, &object);
         assert_same(&sops.decrypt(&rewritten), &object);
         for secret in ["data", "stringData", "spec", "extra"]
             .iter()
@@ -92,18 +92,18 @@ fn the_real_tool_reads_what_we_seal() {
     }
 }
 
-/// What a person does to a file with the real tool, and what the file holds then.
-struct Deed {
+/// An operation on a file with the `sops` binary.
+struct SopsOperation {
     name: &'static str,
     act: fn(&RealSops, &str),
-    /// The pointer and the new value, where the deed changes one.
+    /// The JSON pointer and new value, if the operation changes one.
     changes: Option<(&'static str, Value)>,
 }
 
-fn deeds() -> Vec<Deed> {
-    let deed = |name, act, changes| Deed { name, act, changes };
+fn operations() -> Vec<SopsOperation> {
+    let operation = |name, act, changes| SopsOperation { name, act, changes };
     vec![
-        deed(
+        operation(
             "set",
             |sops, file| {
                 sops.run(&[
@@ -115,19 +115,19 @@ fn deeds() -> Vec<Deed> {
             },
             Some(("/stringData/password", json!("set-by-hand"))),
         ),
-        deed(
+        operation(
             "edit",
             |sops, file| sops.edit(file, "s/hunter2-hunter2/edited-by-hand/"),
             Some(("/stringData/password", json!("edited-by-hand"))),
         ),
-        deed(
+        operation(
             "rotate",
             |sops, file| {
                 sops.run(&["rotate", "--in-place", file]);
             },
             None,
         ),
-        deed(
+        operation(
             "updatekeys",
             |sops, file| {
                 sops.run(&["updatekeys", "--yes", file]);
@@ -138,38 +138,38 @@ fn deeds() -> Vec<Deed> {
 }
 
 #[test]
-fn whatever_the_real_tool_does_the_same_plaintext_changes_nothing() {
-    for deed in deeds() {
+fn unchanged_plaintext_is_not_rewritten_after_any_sops_operation() {
+    for operation in operations() {
         for (id, object) in objects() {
-            let expected = match &deed.changes {
+            let expected = match &operation.changes {
                 Some((pointer, value)) if object.contains_key("stringData") => {
                     with(&object, pointer, value.clone())
                 }
                 Some(_) => continue,
                 None => object.clone(),
             };
-            do_and_look_again(&deed, &id, &object, &expected);
+            check_operation(&operation, &id, &object, &expected);
         }
     }
 }
 
-fn do_and_look_again(
-    deed: &Deed,
+fn check_operation(
+    operation: &SopsOperation,
     id: &ResourceId,
     object: &Map<String, Value>,
     expected: &Map<String, Value>,
 ) {
-    let mut person = Person::new();
-    let friend = Person::new();
-    let sops = RealSops::new(&person.key);
-    let both: BTreeSet<_> = [person.key.recipient(), friend.key.recipient()].into();
+    let mut holder = KeyHolder::new();
+    let friend = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let both: BTreeSet<_> = [holder.key.recipient(), friend.key.recipient()].into();
     sops.write(".sops.yaml", &bootstrap(&both));
-    sops.write("login.sops.yaml", &person.encrypt_new(id, object));
-    (deed.act)(&sops, "login.sops.yaml");
+    sops.write("login.sops.yaml", &holder.encrypt_new(id, object));
+    (operation.act)(&sops, "login.sops.yaml");
     let after = sops.read("login.sops.yaml");
-    assert_same(&person.open(&after), expected);
-    let name = deed.name;
-    assert_eq!(person.change(id, &after, expected), None, "{name}");
+    assert_same(&holder.open(&after), expected);
+    let name = operation.name;
+    assert_eq!(holder.change(id, &after, expected), None, "{name}");
 
     let fingerprint_match = |text: &str| {
         let document = EncryptedDocument::read(text).unwrap();
@@ -180,7 +180,7 @@ fn do_and_look_again(
         FingerprintMatch::Unknown,
         "{name}"
     );
-    let rewritten = person.rewrite(id, &after, expected);
+    let rewritten = holder.rewrite(id, &after, expected);
     assert_eq!(
         fingerprint_match(&rewritten),
         FingerprintMatch::Unchanged,
@@ -189,16 +189,15 @@ fn do_and_look_again(
     assert_same(&sops.decrypt(&rewritten), expected);
 
     let wanted = with(expected, "/metadata/namespace", json!("team-b"));
-    let changed = person.change(id, &after, &wanted).unwrap();
+    let changed = holder.change(id, &after, &wanted).unwrap();
     assert_same(&sops.decrypt(&changed), &wanted);
     if name == "updatekeys" {
         assert_same(&friend.open(&changed), &wanted);
     }
 }
 
-/// A file as a person writes it: own order, comments, quotes, four spaces, spellings that two readers may take
-/// for different values.
-const HUMAN: &str = "\
+/// A handwritten file: custom key order, comments, quotes, four-space indentation and ambiguous scalars.
+const HANDWRITTEN: &str = "\
 # Owned by the shop team.
 kind: Secret
 apiVersion: v1
@@ -229,21 +228,21 @@ stringData:
 type: Opaque
 ";
 
-/// Encrypts the file with the real tool under a rule, given as fields of a creation rule.
-fn encrypted_by_a_person(sops: &RealSops, person: &Person, rule: &str) -> String {
-    let recipient = person.key.recipient();
+/// Encrypts the file with `sops`, given the fields of a creation rule.
+fn encrypted_by_sops(sops: &RealSops, holder: &KeyHolder, rule: &str) -> String {
+    let recipient = holder.key.recipient();
     let config = format!("creation_rules:\n  - age: {recipient}\n{rule}");
     sops.write(".sops.yaml", &config);
-    sops.write("human.yaml", HUMAN);
+    sops.write("human.yaml", HANDWRITTEN);
     sops.run(&["encrypt", "human.yaml"])
 }
 
 const RULE: &str = "    encrypted_regex: ^(data|stringData)$\n";
 
 #[test]
-fn a_file_of_the_real_tool_opens_under_every_rule() {
-    let person = Person::new();
-    let sops = RealSops::new(&person.key);
+fn we_decrypt_sops_output_under_every_rule() {
+    let holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
     for rule in [
         RULE,
         "    encrypted_regex: ^(data|stringData)$\n    mac_only_encrypted: true\n",
@@ -252,8 +251,8 @@ fn a_file_of_the_real_tool_opens_under_every_rule() {
         "    unencrypted_suffix: _clear\n",
         "",
     ] {
-        let text = encrypted_by_a_person(&sops, &person, rule);
-        let opened = person.open(&text);
+        let text = encrypted_by_sops(&sops, &holder, rule);
+        let opened = holder.open(&text);
         assert_eq!(
             opened["stringData"]["password"], "hunter2-hunter2",
             "{rule}"
@@ -272,15 +271,15 @@ fn lines_that_differ(before: &str, after: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_file_of_a_person_keeps_its_order_and_its_comments() {
-    let mut person = Person::new();
-    let sops = RealSops::new(&person.key);
-    let before = encrypted_by_a_person(&sops, &person, RULE);
-    let object = person.open(&before);
-    assert_eq!(person.change(&secret_id(), &before, &object), None);
+fn a_handwritten_file_keeps_its_order_and_comments() {
+    let mut holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let before = encrypted_by_sops(&sops, &holder, RULE);
+    let object = holder.open(&before);
+    assert_eq!(holder.change(&secret_id(), &before, &object), None);
 
     let wanted = with(&object, "/stringData/user", json!("other-user"));
-    let after = person.change(&secret_id(), &before, &wanted).unwrap();
+    let after = holder.change(&secret_id(), &before, &wanted).unwrap();
     assert_eq!(
         lines_that_differ(&before, &after),
         ["user", "gitops_reverser", "lastmodified", "mac"]
@@ -300,7 +299,7 @@ fn a_file_of_a_person_keeps_its_order_and_its_comments() {
     let mut grown = wanted.clone();
     grown["stringData"]["added"] = json!("added-value");
     grown["stringData"].as_object_mut().unwrap().remove("text");
-    let after = person.change(&secret_id(), &after, &grown).unwrap();
+    let after = holder.change(&secret_id(), &after, &grown).unwrap();
     assert!(after.contains("# Owned by the shop team.\nkind: Secret\n"));
     let found = sops.decrypt(&after);
     assert_eq!(found["stringData"]["added"], "added-value");
@@ -308,13 +307,13 @@ fn a_file_of_a_person_keeps_its_order_and_its_comments() {
 }
 
 #[test]
-fn a_file_of_a_person_is_encrypted_again_without_a_private_key() {
-    let mut person = Person::new();
-    let sops = RealSops::new(&person.key);
-    let before = encrypted_by_a_person(&sops, &person, RULE);
-    let mut object = person.open(&before);
+fn a_handwritten_file_is_reencrypted_without_a_private_key() {
+    let mut holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let before = encrypted_by_sops(&sops, &holder, RULE);
+    let mut object = holder.open(&before);
     object["stringData"]["user"] = json!("other-user");
-    let after = person.rewrite(&secret_id(), &before, &object);
+    let after = holder.rewrite(&secret_id(), &before, &object);
     sops.write("after.yaml", &after);
     let plain = sops.run(&["decrypt", "after.yaml"]);
     assert!(
@@ -323,14 +322,14 @@ fn a_file_of_a_person_is_encrypted_again_without_a_private_key() {
     );
     assert!(plain.contains("user: other-user") && plain.contains("hunter2-hunter2"));
     assert!(!plain.contains("ENC["), "{plain}");
-    assert_eq!(person.open(&after), object);
+    assert_eq!(holder.open(&after), object);
 }
 
 #[test]
-fn both_refuse_a_file_with_a_flipped_byte() {
-    let mut person = Person::new();
-    let sops = RealSops::new(&person.key);
-    let text = person.encrypt_new(&secret_id(), &secret());
+fn we_and_sops_reject_a_file_with_a_flipped_byte() {
+    let mut holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let text = holder.encrypt_new(&secret_id(), &secret());
     let flips = [
         text.find("password: ENC[AES256_GCM,data:").unwrap() + 31,
         text.find("app: shop").unwrap() + 6,
@@ -345,62 +344,62 @@ fn both_refuse_a_file_with_a_flipped_byte() {
         sops.write("broken.yaml", &broken);
         assert!(!sops.succeeds(&["decrypt", "broken.yaml"]), "byte {at}");
         let document = EncryptedDocument::read(&broken).unwrap();
-        assert!(document.open(&person.identities()).is_err(), "byte {at}");
+        assert!(document.open(&holder.identities()).is_err(), "byte {at}");
     }
 }
 
 #[test]
-fn the_real_tool_follows_the_configuration_that_we_write() {
-    let person = Person::new();
-    let friend = Person::new();
-    let sops = RealSops::new(&person.key);
-    let both: BTreeSet<_> = [person.key.recipient(), friend.key.recipient()].into();
+fn sops_uses_the_generated_configuration() {
+    let holder = KeyHolder::new();
+    let friend = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let both: BTreeSet<_> = [holder.key.recipient(), friend.key.recipient()].into();
     sops.write(".sops.yaml", &bootstrap(&both));
-    sops.write("human.sops.yaml", HUMAN);
+    sops.write("human.sops.yaml", HANDWRITTEN);
     sops.run(&["encrypt", "--in-place", "human.sops.yaml"]);
     let text = sops.read("human.sops.yaml");
     let document = EncryptedDocument::read(&text).unwrap();
     let found: BTreeSet<&str> = document.recipients().collect();
     assert_eq!(found, both.iter().map(sops::Recipient::as_str).collect());
     assert!(text.contains("namespace: team-a"));
-    assert_eq!(friend.open(&text), person.open(&text));
+    assert_eq!(friend.open(&text), holder.open(&text));
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_object_goes_through_the_real_tool(object in chance::object(), other in chance::object()) {
-        let mut person = Person::new();
-        let sops = RealSops::new(&person.key);
+    fn any_object_round_trips_through_sops(object in strategies::object(), other in strategies::object()) {
+        let mut holder = KeyHolder::new();
+        let sops = RealSops::new(&holder.key);
         let id = vault_id();
-        let new = person.encrypt_new(&id, &object);
+        let new = holder.encrypt_new(&id, &object);
         assert_same(&sops.decrypt(&new), &object);
         sops.run(&["rotate", "--in-place", "decrypt.yaml"]);
         let rotated = sops.read("decrypt.yaml");
-        assert_eq!(person.change(&id, &rotated, &object), None);
-        if let Some(changed) = person.change(&id, &rotated, &other) {
+        assert_eq!(holder.change(&id, &rotated, &object), None);
+        if let Some(changed) = holder.change(&id, &rotated, &other) {
             assert_same(&sops.decrypt(&changed), &other);
         }
     }
 
     #[test]
-    fn any_plain_scalar_means_the_same_to_both(tokens in prop::collection::vec(chance::token(), 20)) {
-        let person = Person::new();
-        let sops = RealSops::new(&person.key);
+    fn any_plain_scalar_resolves_as_in_sops(tokens in prop::collection::vec(strategies::token(), 20)) {
+        let holder = KeyHolder::new();
+        let sops = RealSops::new(&holder.key);
         let lines: String = tokens
             .iter()
             .enumerate()
             .map(|(index, token)| format!("  k{index}: {token}\n"))
             .collect();
         sops.write("plain.yaml", &format!("clear:\n{lines}data:\n{lines}"));
-        let recipient = person.key.recipient();
+        let recipient = holder.key.recipient();
         let rule = ["--age", recipient.as_str(), "--encrypted-regex", "^data$"];
         let text = sops.run(&[&["encrypt"], &rule[..], &["plain.yaml"]].concat());
-        // The tool spells a negative zero so that it cannot open the file itself any more.
+        // `sops` cannot decrypt its own output for a negative zero.
         sops.write("sealed.yaml", &text);
         let document = EncryptedDocument::read(&text).unwrap();
-        let opened = document.open(&person.identities());
+        let opened = document.open(&holder.identities());
         assert_eq!(opened.is_ok(), sops.succeeds(&["decrypt", "sealed.yaml"]), "{text}");
         if let Ok(opened) = opened {
             let opened = opened.plaintext().expose();

@@ -1,4 +1,4 @@
-//! The listener over real sockets: what a sender is answered, and what wakes a branch.
+//! The receiver over real sockets: its responses and its branch notifications.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use std::net::SocketAddr;

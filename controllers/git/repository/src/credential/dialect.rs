@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn every_dialect_is_read() {
+    fn every_secret_format_is_read() {
         type Case<'a> = (
             &'a [(&'a str, &'a str)],
             Result<Credential, CredentialError>,
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_pair_is_refused_by_name_whatever_else_the_secret_holds() {
+    fn a_secret_with_a_client_certificate_is_rejected() {
         for key in CLIENT_CERTIFICATES {
             let pairs = [(key, "hunter2"), ("password", "p"), ("ca.crt", "c")];
             let refused = read(&secret(&pairs)).unwrap_err();
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_without_a_credential_says_which_keys_it_has_and_no_value() {
+    fn a_missing_credential_error_lists_keys_but_no_values() {
         let of = |pairs| read(&secret(pairs)).unwrap_err().to_string();
         let text = of(&[("token", "hunter2"), ("user", "hunter2")]);
         assert!(text.ends_with("; it has token, user"), "{text}");
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_is_no_text_is_named_and_not_shown() {
+    fn a_non_utf8_value_is_reported_by_key_without_its_content() {
         let data = SecretData::from([("password".to_owned(), vec![0xff, b'p', b'w'])]);
         assert_eq!(
             read(&data),

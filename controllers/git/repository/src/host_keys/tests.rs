@@ -1,4 +1,4 @@
-//! What a host shows, against lines that a person or a tool wrote.
+//! Host keys and certificates checked against `known_hosts`.
 
 use russh::keys::ssh_key::certificate::{Builder, CertType};
 use russh::keys::ssh_key::private::Ed25519Keypair;
@@ -17,7 +17,7 @@ fn public(seed: u8) -> PublicKey {
     private(seed).public_key().clone()
 }
 
-/// Writes lines; `{1}` stands for the key of seed 1, and so on.
+/// Replaces `{N}` with the public key of seed N.
 fn text(lines: &str) -> String {
     (1..=4).fold(lines.to_owned(), |text, seed| {
         text.replace(&format!("{{{seed}}}"), &public(seed).to_openssh().unwrap())
@@ -32,13 +32,13 @@ fn at(url: &str) -> HostAddress {
     HostAddress::of(&RepositoryUrl::new(url).unwrap())
 }
 
-/// Says in a word how the host with the key of seed 1 is judged.
+/// Returns the verdict for a host that presents the key of seed 1.
 fn verdict(lines: &str, url: &str) -> String {
     let key = public(1);
-    word(known(lines).check(&at(url), &PresentedKey::Key(&key), NOW))
+    label(known(lines).check(&at(url), &PresentedKey::Key(&key), NOW))
 }
 
-fn word(result: Result<(), HostKeyError>) -> String {
+fn label(result: Result<(), HostKeyError>) -> String {
     match result {
         Ok(()) => "accepted".to_owned(),
         Err(HostKeyError::NothingKnown { .. }) => "nothing known".to_owned(),
@@ -50,7 +50,7 @@ fn word(result: Result<(), HostKeyError>) -> String {
 }
 
 #[test]
-fn a_bare_key_is_judged_by_the_lines_about_its_host() {
+fn a_host_key_is_checked_against_matching_known_hosts_lines() {
     let host = "git@git.example.com:o/r";
     let other_port = "ssh://git@git.example.com:2222/o/r";
     let ipv6 = "ssh://git@[::1]/o/r";
@@ -149,7 +149,7 @@ fn a_bare_key_is_judged_by_the_lines_about_its_host() {
 }
 
 #[test]
-fn a_text_that_says_nothing_reliable_is_refused() {
+fn an_unusable_known_hosts_file_is_rejected() {
     let parse = |text: &[u8]| KnownHosts::parse(text, "o").map(|known| known.skipped().to_vec());
     let origin = || "o".to_owned();
     assert_eq!(parse(b"# nothing\n\n"), Ok(vec![]));
@@ -196,7 +196,7 @@ fn certificate(kind: CertType, principals: &[&str], valid: (u64, u64)) -> Certif
 }
 
 #[test]
-fn a_certificate_is_good_for_its_host_its_time_and_its_authority() {
+fn a_certificate_must_match_host_validity_period_and_authority() {
     let (host, user) = (CertType::Host, CertType::User);
     let now = (NOW - 10, NOW + 10);
     let name: &[&str] = &["git.example.com"];
@@ -267,8 +267,8 @@ fn a_certificate_is_good_for_its_host_its_time_and_its_authority() {
     for (lines, certificate, expected) in cases {
         let shown = PresentedKey::Certificate(&certificate);
         for url in ["git@git.example.com:r", "ssh://git.example.com:22/r"] {
-            let judged = known(lines).check(&at(url), &shown, NOW);
-            assert_eq!(word(judged), expected, "{url} {lines}");
+            let checked = known(lines).check(&at(url), &shown, NOW);
+            assert_eq!(label(checked), expected, "{url} {lines}");
         }
     }
 }
@@ -283,16 +283,16 @@ fn a_certificate_that_was_tampered_with_is_refused() {
         .unwrap();
     bytes[at_name..at_name + 3].copy_from_slice(b"own");
     let forged = Certificate::from_bytes(&bytes).unwrap();
-    let judged = known("@cert-authority * {3}").check(
+    let checked = known("@cert-authority * {3}").check(
         &at("git@own.example.com:r"),
         &PresentedKey::Certificate(&forged),
         NOW,
     );
-    assert_eq!(word(judged), "its signature is wrong");
+    assert_eq!(label(checked), "its signature is wrong");
 }
 
 #[test]
-fn a_host_is_asked_for_a_kind_of_key_that_is_known() {
+fn known_host_key_algorithms_are_preferred() {
     let first = |lines: &str| {
         let preference = known(lines).preference(&at("git@git.example.com:r"));
         assert_eq!(preference.keys.len(), 6, "nothing is left out");
@@ -315,8 +315,8 @@ fn a_host_is_asked_for_a_kind_of_key_that_is_known() {
     assert_eq!(first(&ecdsa).0, "ecdsa-sha2-nistp256");
     let key = public(1);
     let known = known(&ecdsa);
-    let judged = known.check(&at("git@git.example.com:r"), &PresentedKey::Key(&key), NOW);
-    let message = judged.unwrap_err().to_string();
+    let checked = known.check(&at("git@git.example.com:r"), &PresentedKey::Key(&key), NOW);
+    let message = checked.unwrap_err().to_string();
     assert!(
         message.contains("has only its ecdsa-sha2-nistp256 key"),
         "{message}"
@@ -324,11 +324,11 @@ fn a_host_is_asked_for_a_kind_of_key_that_is_known() {
 }
 
 #[test]
-fn a_refusal_tells_what_to_do() {
+fn host_key_errors_include_a_remedy() {
     let message = |lines: &str, url: &str| {
         let key = public(1);
-        let judged = known(lines).check(&at(url), &PresentedKey::Key(&key), NOW);
-        judged.unwrap_err().to_string()
+        let checked = known(lines).check(&at(url), &PresentedKey::Key(&key), NOW);
+        checked.unwrap_err().to_string()
     };
     let without_port = message("git.example.com {1}", "ssh://git.example.com:2222/r");
     assert!(

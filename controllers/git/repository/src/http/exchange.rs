@@ -418,7 +418,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn how_long_to_wait_is_read_from_seconds_and_from_dates() {
+    fn retry_after_is_parsed_from_seconds_and_dates() {
         let noon = "Sun, 29 Nov 2026 12:00:00 GMT";
         let later = "Sun, 29 Nov 2026 12:01:30 GMT";
         let clock = httpdate::parse_http_date(noon).unwrap();

@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_redirect_is_followed_by_the_rules() {
+    fn only_safe_redirects_to_the_same_resource_are_followed() {
         let from = "https://git.example/team/app.git";
         let same = |host: &str| format!("https://{host}/x/app.git/{RESOURCE}");
         let cases: [(&str, String, Result<BaseUrl, &str>); 9] = [
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn user_query_and_final_slash_are_no_part_of_the_address() {
+    fn the_base_url_drops_user_query_and_trailing_slash() {
         assert_eq!(
             base("https://me@git.example:8443/a%20b/?x#y").join("git-upload-pack"),
             "https://git.example:8443/a%20b/git-upload-pack"

@@ -1,6 +1,6 @@
 use super::*;
 
-/// A key whose passphrase takes four thousand million rounds to try.
+/// A key with four billion KDF rounds.
 const SLOW: &str = "-----BEGIN OPENSSH PRIVATE KEY-----
 b3BlbnNzaC1rZXktdjEAAAAACmFlczI1Ni1jdHIAAAAGYmNyeXB0AAAAGAAAABBB0S8b9c
 Yxa3N6Nu2v0n2V/////wAAAAEAAAAzAAAAC3NzaC1lZDI1NTE5AAAAIBuItVXpmnd6Sb/U
@@ -26,7 +26,7 @@ MC4CAQAwBQYDK2VwBCIEIKsaE6nB/dsPJAXSHrhMcDmATB+pcGye+eZ1nYoq9Gi3
 ";
 
 #[test]
-fn a_key_that_is_made_to_be_slow_is_not_tried() {
+fn a_key_with_excessive_kdf_cost_is_rejected() {
     for slow in [SLOW, SLOW_PKCS8] {
         assert_eq!(read(slow, Some("phrase")), Err(KeyProblem::TooSlow));
         let phrase = model::Secret::new("phrase".to_owned());
@@ -39,7 +39,7 @@ fn a_key_that_is_made_to_be_slow_is_not_tried() {
 }
 
 #[test]
-fn nothing_around_a_slow_key_hides_it() {
+fn surrounding_text_does_not_bypass_the_kdf_cost_limit() {
     let body: String = SLOW_PKCS8
         .lines()
         .filter(|line| !line.starts_with('-'))
@@ -67,7 +67,7 @@ fn nothing_around_a_slow_key_hides_it() {
 }
 
 #[test]
-fn what_other_decoders_would_skip_is_no_key() {
+fn pem_that_only_lenient_decoders_accept_is_rejected() {
     let commented = SLOW_PKCS8.replacen('\n', "\nComment: x\n", 1);
     let ended = SLOW_PKCS8.replacen('\n', "\n-----END X-----\n", 1);
     let putty = "PuTTY-User-Key-File-3: ssh-ed25519\nEncryption: aes256-cbc\nComment: -----BEGIN ENCRYPTED PRIVATE KEY-----\n";
@@ -82,7 +82,7 @@ fn what_other_decoders_would_skip_is_no_key() {
 }
 
 #[test]
-fn space_and_a_passphrase_too_many_do_no_harm() {
+fn extra_whitespace_and_an_unneeded_passphrase_are_ignored() {
     let indented: String = PLAIN
         .lines()
         .flat_map(|line| ["   ", line, "\r\n\n"])

@@ -27,7 +27,7 @@ fn server(branches: &[(&str, char)]) -> Advertisement {
     }
 }
 
-fn able(words: &str) -> Capabilities {
+fn capabilities_of(words: &str) -> Capabilities {
     let line = format!("{} refs/heads/x\0{words}", id('f'));
     let bytes = format!("{:04x}{line}0000", line.len() + 4);
     match refs::read_greeting(bytes.as_bytes(), "", 10) {
@@ -62,7 +62,7 @@ fn kind(outcome: &PushOutcome) -> &'static str {
 }
 
 #[test]
-fn nothing_is_sent_unless_the_server_is_where_we_believe_it_to_be() {
+fn nothing_is_sent_unless_the_remote_tip_is_the_expected_one() {
     let create = || PushRequest {
         expected: None,
         ..request()
@@ -100,7 +100,7 @@ fn nothing_is_sent_unless_the_server_is_where_we_believe_it_to_be() {
         (server(&[("main", 'a')]), below(), "refused"),
     ];
     for (advertisement, request, expected) in cases {
-        let outcome = compare(&advertisement, &able("report-status"), &request);
+        let outcome = compare(&advertisement, &capabilities_of("report-status"), &request);
         let got = outcome
             .as_ref()
             .map_or_else(|outcome| kind(outcome), |()| "send");
@@ -109,10 +109,10 @@ fn nothing_is_sent_unless_the_server_is_where_we_believe_it_to_be() {
 }
 
 #[test]
-fn a_server_that_cannot_report_gets_nothing() {
+fn nothing_is_sent_to_a_server_without_report_status() {
     let outcome = compare(
         &server(&[("main", 'a')]),
-        &able("side-band-64k"),
+        &capabilities_of("side-band-64k"),
         &request(),
     );
     assert!(matches!(
@@ -122,7 +122,7 @@ fn a_server_that_cannot_report_gets_nothing() {
 }
 
 #[test]
-fn a_rejection_is_judged_by_where_the_branch_is() {
+fn a_rejection_is_classified_by_the_current_branch_tip() {
     let cases = [
         ('b', "pre-receive hook declined", true, "landed"),
         ('c', "pre-receive hook declined", true, "moved"),
@@ -155,7 +155,7 @@ fn a_rejection_is_judged_by_where_the_branch_is() {
 }
 
 #[test]
-fn the_words_of_a_hook_follow_the_reason() {
+fn hook_output_is_appended_to_the_rejection_reason() {
     let rejection = Rejection {
         reason: "pre-receive hook declined",
         unpacked: true,

@@ -11,7 +11,7 @@ fn read(text: &str, passphrase: Option<&str>) -> Result<SigningKey, SigningKeyEr
 }
 
 #[test]
-fn a_new_key_reads_back_from_its_text_alone() {
+fn a_generated_key_round_trips() {
     let made = generated(None);
     let again = read(made.pem.expose(), Some("needed by nobody")).unwrap();
     assert_eq!(again.public_key(), made.key.public_key());
@@ -21,7 +21,7 @@ fn a_new_key_reads_back_from_its_text_alone() {
 }
 
 #[test]
-fn a_new_key_with_a_passphrase_is_opened_by_nothing_else() {
+fn an_encrypted_generated_key_needs_its_passphrase() {
     let made = generated(Some("open sesame"));
     let text = made.pem.expose();
     assert!(read(text, Some("open sesame")).is_ok());
@@ -35,7 +35,7 @@ fn a_new_key_with_a_passphrase_is_opened_by_nothing_else() {
 }
 
 #[test]
-fn lines_may_be_broken_and_ended_in_any_way() {
+fn any_line_wrapping_and_line_ending_is_accepted() {
     let made = generated(None);
     let text = made.pem.expose();
     let dos = text.replace('\n', "\r\n");
@@ -52,7 +52,7 @@ fn lines_may_be_broken_and_ended_in_any_way() {
 }
 
 #[test]
-fn what_is_no_key_is_refused_without_being_shown() {
+fn an_invalid_key_is_rejected_without_being_quoted() {
     let made = generated(None);
     let cut = made.pem.expose()[..200].to_owned();
     let public = made.key.public_key();
@@ -64,7 +64,7 @@ fn what_is_no_key_is_refused_without_being_shown() {
 }
 
 #[test]
-fn neither_half_of_a_debug_text_shows_the_key() {
+fn debug_output_hides_the_private_key() {
     let made = generated(None);
     let shown = format!("{made:?}");
     let secret = made.pem.expose().lines().nth(3).unwrap();

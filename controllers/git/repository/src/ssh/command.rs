@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_shell_or_a_program_could_misread_is_refused() {
+    fn urls_that_could_inject_shell_syntax_or_options_are_rejected() {
         for url in [
             "ssh://h/%2d-x",
             "ssh://%2doProxyCommand=x@h/r",
@@ -101,7 +101,7 @@ mod tests {
             "ssh://h/r%00",
             "https://h/r",
         ] {
-            // A path of a written-out URL begins with its slash, so only the decoded `-` of a user can lead.
+            // The path of an `ssh://` URL starts with a slash, so only the user can start with `-`.
             let refused = place(url);
             let leads_with_slash = url == "ssh://h/%2d-x";
             assert_eq!(refused.is_ok(), leads_with_slash, "{url} {refused:?}");

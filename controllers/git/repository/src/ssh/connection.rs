@@ -301,7 +301,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_that_ssh_cannot_reach_beside_a_proxy_is_told_so() {
+    fn a_connect_error_explains_that_ssh_ignores_the_proxy() {
         let only = |wanted: &'static str| names_a_proxy(move |name| name == wanted);
         assert!(only("HTTPS_PROXY") && only("http_proxy") && only("all_proxy"));
         assert!(!only("NO_PROXY"));

@@ -94,7 +94,7 @@ fn low_byte(number: usize) -> u8 {
 pub(super) mod tests {
     use super::*;
 
-    /// Follows the instructions as a server does.
+    /// Applies a delta.
     pub(in crate::store) fn apply(base: &[u8], delta: &[u8]) -> Vec<u8> {
         let mut rest = delta.iter().copied();
         let mut length = || {
@@ -130,7 +130,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_one_instruction_cannot_hold_takes_several() {
+    fn long_copies_and_inserts_are_split_into_several_instructions() {
         let base: Vec<u8> = (0..200_000).map(|at| low_byte(at % 251)).collect();
         let mut delta = Delta::default();
         delta.keep(70_000);

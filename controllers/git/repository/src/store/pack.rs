@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn data_of_any_length_is_compressed_to_one_whole_stream() {
         let mut streams = Streams::default();
-        // What does not compress: the digits of a generator.
+        // Incompressible pseudo-random data.
         let mut state = 1_u64;
         let noise: Vec<u8> = std::iter::repeat_with(|| {
             state = state

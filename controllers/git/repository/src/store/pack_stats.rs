@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn many_packs_or_many_bytes_wear_a_store_out() {
+    fn too_many_packs_or_bytes_trigger_store_renewal() {
         assert!(!PackStats::default().is_much());
         assert!(!pack_stats(&[(1, 1000), (99, 10)]).is_much());
         assert!(pack_stats(&[(1, 1000), (100, 10)]).is_much());
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_that_is_opened_again_is_as_worn_as_it_was() {
+    fn pack_stats_survive_reopening_the_store() {
         let dir = tempfile::tempdir().unwrap();
         for (name, bytes) in [("a.pack", 5), ("a.idx", 100), ("b.pack", 7)] {
             fs::write(dir.path().join(name), vec![0; bytes]).unwrap();

@@ -294,7 +294,7 @@ mod tests {
         }
     }
 
-    /// Long names, so that few fill a chunk; between the file `a` and the folder `a` stand all of `a-…` and `a.…`.
+    /// Long names, so that few fill a chunk. `a-…` and `a.…` sort between the file `a` and the directory `a`.
     fn name() -> impl Strategy<Value = BString> {
         let ends = vec(prop::sample::select(&b"-.a"[..]), 0..4);
         ends.prop_map(|end| [vec![b'n'; 400], end].concat().into())
@@ -302,7 +302,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn changes_make_the_tree_that_gix_encodes_and_a_delta_that_leads_to_it(
+        fn an_edited_tree_and_its_delta_match_the_encoding_of_gix(
             steps in vec(btree_map(name(), prop::option::of((any::<bool>(), 1..4_u8)), 0..20), 1..6),
         ) {
             let (mut tree, mut slots) = (Tree::empty(SHA1), BTreeMap::new());
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_that_is_sorted_wrongly_gets_no_name_twice() {
+    fn editing_an_unsorted_tree_creates_no_duplicate_entry() {
         let tree = Tree::parse(&[files(500..1_000), files(0..500)].concat(), SHA1).unwrap();
         let changed = tree.changed(&[change(&tree, "n00007".into(), Some(slot(false, 2)))]);
         assert_eq!(changed.tree.entries().count(), 1_000);
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_that_ends_in_an_entry_is_none() {
+    fn a_truncated_tree_is_rejected() {
         let bytes = files(0..2);
         assert!(Tree::parse(&bytes[..bytes.len() - 1], SHA1).is_none());
     }

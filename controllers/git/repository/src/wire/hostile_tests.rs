@@ -1,4 +1,4 @@
-//! Whatever bytes a server sends: an answer or an error, within bounds, and never a push that is taken for accepted.
+//! Corrupted server responses must parse or fail within limits, and never falsely confirm a push.
 
 use std::io::Read;
 
@@ -13,7 +13,7 @@ const MAIN: &str = "refs/heads/main";
 const SERVICE: &str = "git-receive-pack";
 const MAX_REFS: usize = 10;
 
-/// A real session, to be spoiled.
+/// Valid responses to corrupt.
 fn transcripts() -> Vec<Vec<u8>> {
     let id = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
     let mut refs = Vec::new();
@@ -38,7 +38,7 @@ fn transcripts() -> Vec<Vec<u8>> {
     vec![refs, capabilities, listed, report(false), report(true)]
 }
 
-/// The answer to a push that was accepted.
+/// The report of an accepted push.
 fn report(side_band: bool) -> Vec<u8> {
     let mut plain = Vec::new();
     write_data(&mut plain, b"unpack ok\n");
@@ -56,9 +56,9 @@ fn report(side_band: bool) -> Vec<u8> {
     banded
 }
 
-/// What happens to the bytes on their way.
+/// A corruption of the byte stream.
 #[derive(Debug, Clone)]
-enum Spoil {
+enum Corruption {
     Set(prop::sample::Index, u8),
     Insert(prop::sample::Index, Vec<u8>),
     Remove(prop::sample::Index, usize),
@@ -66,7 +66,7 @@ enum Spoil {
     Repeat(prop::sample::Index),
 }
 
-impl Spoil {
+impl Corruption {
     fn apply(&self, bytes: &mut Vec<u8>) {
         if bytes.is_empty() {
             return;
@@ -91,17 +91,18 @@ impl Spoil {
     }
 }
 
-fn spoil() -> impl Strategy<Value = Spoil> {
+fn corruption() -> impl Strategy<Value = Corruption> {
     let at = any::<prop::sample::Index>;
-    // What a parser may take for its own: lengths, ends, words, bands.
-    let telling = prop::sample::select(b"0123456789abcdef \n\0\x01\x02\x03\xff".as_slice());
+    // Bytes that are significant to the parser: length digits, delimiters and band numbers.
+    let significant = prop::sample::select(b"0123456789abcdef \n\0\x01\x02\x03\xff".as_slice());
     prop_oneof![
-        (at(), telling.clone()).prop_map(|(at, byte)| Spoil::Set(at, byte)),
-        (at(), any::<u8>()).prop_map(|(at, byte)| Spoil::Set(at, byte)),
-        (at(), prop::collection::vec(telling, 1..9)).prop_map(|(at, more)| Spoil::Insert(at, more)),
-        (at(), 1..40_usize).prop_map(|(at, count)| Spoil::Remove(at, count)),
-        at().prop_map(Spoil::Cut),
-        at().prop_map(Spoil::Repeat),
+        (at(), significant.clone()).prop_map(|(at, byte)| Corruption::Set(at, byte)),
+        (at(), any::<u8>()).prop_map(|(at, byte)| Corruption::Set(at, byte)),
+        (at(), prop::collection::vec(significant, 1..9))
+            .prop_map(|(at, more)| Corruption::Insert(at, more)),
+        (at(), 1..40_usize).prop_map(|(at, count)| Corruption::Remove(at, count)),
+        at().prop_map(Corruption::Cut),
+        at().prop_map(Corruption::Repeat),
     ]
 }
 
@@ -120,14 +121,14 @@ impl Read for Trickle<'_> {
 
 proptest! {
     #[test]
-    fn any_bytes_are_an_answer_or_an_error_within_bounds(
+    fn corrupted_responses_parse_or_fail_within_limits(
         from in 0..5_usize,
-        spoils in prop::collection::vec(spoil(), 0..6),
+        corruptions in prop::collection::vec(corruption(), 0..6),
         step in 1..30_usize,
     ) {
         let mut bytes = transcripts().swap_remove(from);
-        for spoil in &spoils {
-            spoil.apply(&mut bytes);
+        for corruption in &corruptions {
+            corruption.apply(&mut bytes);
         }
         if let Ok(Greeting::Refs(refs, _)) = read_greeting(bytes.as_slice(), SERVICE, MAX_REFS) {
             prop_assert!(refs.branches.len() + refs.other_refs <= MAX_REFS);
@@ -142,7 +143,7 @@ proptest! {
             let (trickled, _) = read_report(Trickle(&bytes, step), side_band);
             prop_assert_eq!(&whole, &trickled, "how bytes arrive makes no difference");
             if whole.verdict(MAIN) == Verdict::Accepted {
-                // Without bands the words stand in the bytes as they are.
+                // Without side-band framing, the status lines appear verbatim.
                 let says = |words: &str| bytes.windows(words.len()).any(|at| at == words.as_bytes());
                 prop_assert!(side_band || (says("unpack ok") && says("ok refs/heads/main")));
             }
@@ -150,7 +151,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_at_all_make_sense_by_chance(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn random_bytes_are_never_accepted(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let (report, _) = read_report(bytes.as_slice(), true);
         prop_assert!(!matches!(report.verdict(MAIN), Verdict::Accepted));
         prop_assert!(read_greeting(bytes.as_slice(), SERVICE, MAX_REFS).is_err());
@@ -158,13 +159,13 @@ proptest! {
 }
 
 #[test]
-fn a_report_that_is_cut_anywhere_says_nothing() {
+fn a_truncated_report_is_inconclusive() {
     for side_band in [false, true] {
         let whole = report(side_band);
         for end in 0..whole.len() {
             let (report, _) = read_report(&whole[..end], side_band);
             let verdict = report.verdict(MAIN);
-            // The end of the outer stream is no part of the report, which has an end of its own.
+            // The outer flush is optional, because the report has its own.
             let is_whole = side_band && end >= whole.len() - 4;
             let is_right = match verdict {
                 Verdict::Accepted => is_whole,

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_packet_is_an_error_and_not_a_wait() {
+    fn a_malformed_packet_is_an_error() {
         for truncated in ["0", "000", "000a", "000ahell", "fff0"] {
             assert!(
                 matches!(read_all(truncated.as_bytes()), Err(PacketError::Truncated)),

@@ -32,7 +32,7 @@ fn branch(name: &str) -> BranchName {
 }
 
 #[test]
-fn an_old_advertisement_is_read_with_or_without_its_announcement() {
+fn a_v0_advertisement_is_read_with_or_without_the_service_line() {
     let first =
         format!("{A} HEAD\0report-status side-band-64k symref=HEAD:refs/heads/main agent=x\n");
     let lines = [
@@ -72,7 +72,7 @@ fn an_empty_repository_has_no_refs() {
 }
 
 #[test]
-fn a_head_without_a_name_is_detached() {
+fn head_without_a_symref_is_detached() {
     let head = format!("{A} HEAD\0report-status");
     let main = format!("{B} refs/heads/main");
     let (refs, _) = refs(&[&head, &main, ""]);
@@ -96,7 +96,7 @@ fn protocol_2_names_capabilities_only() {
 }
 
 #[test]
-fn ls_refs_tells_what_head_is() {
+fn ls_refs_reports_the_target_of_head() {
     let main = format!("{A} refs/heads/main");
     let symbolic = format!("{A} HEAD symref-target:refs/heads/main");
     let detached = format!("{B} HEAD");
@@ -153,7 +153,7 @@ fn a_hostile_advertisement_is_an_error() {
 }
 
 #[test]
-fn no_byte_at_any_place_breaks_the_parsers() {
+fn no_corrupted_byte_makes_the_parsers_panic() {
     let first = format!("{A} HEAD\0report-status symref=HEAD:refs/heads/main object-format=sha1");
     let main = format!("{A} refs/heads/main");
     let good = encoded(&["# service=git-receive-pack\n", "", &first, &main, ""]);
@@ -167,7 +167,7 @@ fn no_byte_at_any_place_breaks_the_parsers() {
             for byte in [0, 1, b'\n', b' ', b'0', b'f', 0xff] {
                 let mut bad = good.clone();
                 bad[place] = byte;
-                // Whatever comes out, it comes out, and it is within the limit.
+                // The parser must return and respect the limit.
                 if let Ok(Greeting::Refs(refs, _)) =
                     read_greeting(bad.as_slice(), "git-receive-pack", 10)
                 {

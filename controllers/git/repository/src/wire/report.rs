@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn accepted_needs_every_sign() {
+    fn a_push_is_accepted_only_with_a_complete_ok_report() {
         let cases: [(&[&str], Verdict); 9] = [
             (
                 &["unpack ok\n", "ok refs/heads/main\n", ""],
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn words_and_report_are_bounded() {
+    fn side_band_messages_and_the_report_are_bounded() {
         let mut bytes = Vec::new();
         for _ in 0..50 {
             packet::write_data(&mut bytes, &[&b"\x02"[..], &[b'x'; 1000]].concat());

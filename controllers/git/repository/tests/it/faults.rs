@@ -4,7 +4,7 @@
     clippy::unwrap_used,
     clippy::panic,
     clippy::print_stdout,
-    reason = "a test ends at the first surprise, also in its helpers, and prints its seed"
+    reason = "a test reports a failure by panicking, and prints its seed"
 )]
 
 use std::fs;
@@ -14,7 +14,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::{
-    Bench, assert_landed, attempt, branch, commit_id, endpoint, remove, request, tip_of, write,
+    Fixture, assert_landed, attempt, branch, commit_id, endpoint, remove, request, tip_of, write,
 };
 use model::CommitId;
 use repository::{
@@ -24,13 +24,13 @@ use testkit::GitServer;
 use testkit::relay::{Fate, Relay, answer};
 
 const HOOK: &str = "#!/bin/sh\n";
-/// Lets a hook change refs while the objects of a push are not taken in yet.
+/// Lets a hook update refs while the pushed objects are still quarantined.
 const OUT_OF_QUARANTINE: &str = "unset GIT_QUARANTINE_PATH GIT_OBJECT_DIRECTORY GIT_ALTERNATE_OBJECT_DIRECTORIES\n\
      export GIT_AUTHOR_NAME=x GIT_AUTHOR_EMAIL=x GIT_COMMITTER_NAME=x GIT_COMMITTER_EMAIL=x\n";
 
 /// A repository with one file, and a change of it that is ready to be pushed.
 struct Change {
-    bench: Bench,
+    fixture: Fixture,
     store: Store,
     attempt: Attempt,
     commit: CommitId,
@@ -38,11 +38,11 @@ struct Change {
 }
 
 fn change() -> Change {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (_, store, tip) = bench.fetched();
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (_, store, tip) = fixture.fetched();
     let (attempt, commit) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
     Change {
-        bench,
+        fixture,
         store,
         attempt,
         commit,
@@ -52,38 +52,38 @@ fn change() -> Change {
 
 impl Change {
     fn push(&self) -> PushOutcome {
-        self.bench.remote().push(&request(&self.attempt))
+        self.fixture.remote().push(&request(&self.attempt))
     }
 
-    /// Pushes once, and what happens to that push on its way is chosen.
+    /// Pushes once through a relay that injects the fault.
     fn push_through(&self, fate: Fate) -> (PushOutcome, Relay) {
         let pushes = AtomicUsize::new(0);
-        let relay = Relay::start(self.bench.server.address(), move |line| {
+        let relay = Relay::start(self.fixture.server.address(), move |line| {
             let is_push = line.starts_with("POST") && line.contains("git-receive-pack");
             match is_push && pushes.fetch_add(1, Ordering::SeqCst) == 0 {
                 true => fate.clone(),
                 false => Fate::Pass,
             }
         });
-        let mut remote = self.bench.remote_at(&endpoint(&relay.url("app.git")));
+        let mut remote = self.fixture.remote_at(&endpoint(&relay.url("app.git")));
         (remote.push(&request(&self.attempt)), relay)
     }
 
     fn hook(&self, name: &str, script: &str) {
         let script = format!("{HOOK}{script}");
-        self.bench.origin.install_hook(name, &script).unwrap();
+        self.fixture.origin.install_hook(name, &script).unwrap();
     }
 
     fn has_landed(&self) -> bool {
-        self.bench.origin.branch("main").as_deref() == Some(self.commit.as_str())
+        self.fixture.origin.branch("main").as_deref() == Some(self.commit.as_str())
     }
 
-    /// Pushes the same again, which must land or be found landed, as one commit.
+    /// Retries the push, which must leave exactly one new commit.
     fn settle(&self) {
         assert_landed(&self.push(), &self.commit);
         assert!(self.has_landed());
-        assert_eq!(self.bench.origin.commits("main").unwrap().len(), 2);
-        self.bench.check_objects();
+        assert_eq!(self.fixture.origin.commits("main").unwrap().len(), 2);
+        self.fixture.check_objects();
     }
 }
 
@@ -107,7 +107,7 @@ fn a_server_that_dies_before_it_moves_the_branch_has_landed_nothing() {
     change.hook("pre-receive", "kill -9 $PPID\n");
     assert_ambiguous(&change.push(), &change.commit);
     assert!(!change.has_landed());
-    change.bench.origin.remove_hook("pre-receive").unwrap();
+    change.fixture.origin.remove_hook("pre-receive").unwrap();
     change.settle();
 }
 
@@ -116,12 +116,12 @@ fn a_server_that_dies_after_it_moved_the_branch_has_landed_it_once() {
     let change = change();
     change.hook("post-update", "kill -9 $PPID\n");
     let outcome = change.push();
-    // Git closes its report before this hook on some versions; then there is nothing to doubt.
+    // Some Git versions finish the report before this hook, so the outcome is unambiguous.
     assert!(change.has_landed());
     if !matches!(outcome, PushOutcome::Landed { .. }) {
         assert_ambiguous(&outcome, &change.commit);
     }
-    change.bench.origin.remove_hook("post-update").unwrap();
+    change.fixture.origin.remove_hook("post-update").unwrap();
     change.settle();
 }
 
@@ -137,7 +137,7 @@ fn a_report_that_is_cut_at_any_byte_is_never_taken_for_success() {
         mixed = mixed
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1);
-        // What says that our branch was moved ends at its 46th byte.
+        // The status line of our branch ends at byte 46.
         let cut = usize::try_from(mixed >> 33).unwrap() % 46;
         let change = self::change();
         let (outcome, _relay) = change.push_through(Fate::Cut(cut));
@@ -147,7 +147,7 @@ fn a_report_that_is_cut_at_any_byte_is_never_taken_for_success() {
     }
 }
 
-/// An answer to a push with these lines on the band of the report.
+/// Builds a push response with these report lines.
 fn report(lines: &[&str]) -> String {
     let packet = |data: &str| format!("{:04x}{data}", data.len() + 4);
     let mut inner: String = lines
@@ -161,7 +161,7 @@ fn report(lines: &[&str]) -> String {
 }
 
 #[test]
-fn a_report_about_another_branch_says_nothing_about_ours() {
+fn a_report_for_another_branch_does_not_confirm_the_push() {
     for lines in [
         &["unpack ok", "ok refs/heads/other"][..],
         &["unpack ok"],
@@ -198,7 +198,7 @@ fn a_gateway_that_fails_before_or_after_the_server_ran_makes_no_second_commit() 
 }
 
 #[test]
-fn after_a_lost_answer_a_moved_branch_is_seen_with_our_commit_below_or_without() {
+fn after_a_lost_response_fetched_history_shows_whether_the_push_landed() {
     for (fate, landed) in [
         (Fate::Replace(String::new()), true),
         (Fate::Answer(String::new()), false),
@@ -206,11 +206,11 @@ fn after_a_lost_answer_a_moved_branch_is_seen_with_our_commit_below_or_without()
         let mut change = change();
         let (outcome, _relay) = change.push_through(fate);
         assert_ambiguous(&outcome, &change.commit);
-        let clone = change.bench.server.clone("app").unwrap();
+        let clone = change.fixture.server.clone("app").unwrap();
         clone.write("peer.yaml", "theirs\n").unwrap();
         let theirs = commit_id(&clone.commit("theirs").unwrap());
         clone.push().unwrap();
-        let mut remote = change.bench.remote();
+        let mut remote = change.fixture.remote();
         let tip = tip_of(&remote.ls_remote().unwrap(), "main");
         assert_eq!(tip, theirs);
         let Change {
@@ -227,25 +227,25 @@ fn after_a_lost_answer_a_moved_branch_is_seen_with_our_commit_below_or_without()
 
 #[test]
 fn a_repository_that_gains_refs_meanwhile_gets_no_orphan() {
-    let bench = Bench::empty();
-    let store = bench.store();
+    let fixture = Fixture::empty();
+    let store = fixture.store();
     let (attempt, _) = attempt(&store, None, &[write("a.yaml", "ours\n")]);
     let first = PushRequest {
         must_be_empty: true,
         ..request(&attempt)
     };
-    bench.origin.seed(&[("b.yaml", "theirs\n")]).unwrap();
-    let mut remote = bench.remote();
+    fixture.origin.seed(&[("b.yaml", "theirs\n")]).unwrap();
+    let mut remote = fixture.remote();
     let outcome = remote.push(&PushRequest {
         branch: branch("live"),
         ..first
     });
     assert!(matches!(outcome, PushOutcome::Moved { .. }), "{outcome:?}");
-    assert_eq!(bench.origin.branch("live"), None);
+    assert_eq!(fixture.origin.branch("live"), None);
 }
 
 #[test]
-fn a_branch_that_is_deleted_after_the_comparison_has_moved_to_nowhere() {
+fn a_branch_deleted_during_the_push_is_reported_as_moved() {
     let change = change();
     let script = format!("{OUT_OF_QUARANTINE}git update-ref -d refs/heads/main\n");
     change.hook("pre-receive", &script);
@@ -257,7 +257,7 @@ fn a_branch_that_is_deleted_after_the_comparison_has_moved_to_nowhere() {
 }
 
 #[test]
-fn a_branch_that_somebody_else_creates_first_is_built_on() {
+fn a_concurrently_created_branch_becomes_the_base() {
     let change = change();
     let script = format!("{OUT_OF_QUARANTINE}git update-ref refs/heads/live main\n");
     change.hook("pre-receive", &script);
@@ -266,7 +266,7 @@ fn a_branch_that_somebody_else_creates_first_is_built_on() {
         expected: None,
         ..request(&change.attempt)
     };
-    let mut remote = change.bench.remote();
+    let mut remote = change.fixture.remote();
     match remote.push(&create) {
         PushOutcome::Moved { now, .. } => assert_eq!(now, Some(change.tip.clone())),
         other => panic!("{other:?}"),
@@ -274,16 +274,16 @@ fn a_branch_that_somebody_else_creates_first_is_built_on() {
 }
 
 #[test]
-fn a_name_below_or_above_another_branch_is_refused_before_anything_is_sent() {
+fn a_conflicting_branch_name_is_refused_before_anything_is_sent() {
     let change = change();
     let pushes = || {
-        let requests = change.bench.server.requests().into_iter();
+        let requests = change.fixture.server.requests().into_iter();
         requests.filter(|it| it.method == "POST").count()
     };
     let before = pushes();
     for (existing, name) in [("main", "main/x"), ("a/b", "a")] {
         let reference = format!("refs/heads/{existing}");
-        let origin = &change.bench.origin;
+        let origin = &change.fixture.origin;
         origin
             .git(&["update-ref", &reference, change.tip.as_str()])
             .unwrap();
@@ -292,14 +292,14 @@ fn a_name_below_or_above_another_branch_is_refused_before_anything_is_sent() {
             expected: None,
             ..request(&change.attempt)
         };
-        let text = refused(change.bench.remote().push(&create));
+        let text = refused(change.fixture.remote().push(&create));
         assert!(text.contains(existing) && text.contains(name), "{text}");
     }
     assert_eq!(pushes(), before);
 }
 
 #[test]
-fn every_way_of_protecting_a_branch_is_told_in_the_words_of_the_server() {
+fn branch_protection_errors_quote_the_server() {
     let long = "echo \"$(yes no-entry | head -c 20000)\" >&2; exit 1\n";
     for (hook, script, words) in [
         (
@@ -322,12 +322,12 @@ fn every_way_of_protecting_a_branch_is_told_in_the_words_of_the_server() {
         assert!(text.len() < 2_000, "{} bytes", text.len());
         assert!(!text.chars().any(char::is_control), "{text:?}");
         assert!(!change.has_landed());
-        change.bench.origin.remove_hook(hook).unwrap();
+        change.fixture.origin.remove_hook(hook).unwrap();
         change.settle();
     }
     let change = change();
     let config = ["config", "receive.hideRefs", "refs/heads/main"];
-    change.bench.origin.git(&config).unwrap();
+    change.fixture.origin.git(&config).unwrap();
     // A hidden branch is not announced, so it looks as if it were gone.
     let outcome = change.push();
     assert!(
@@ -338,11 +338,11 @@ fn every_way_of_protecting_a_branch_is_told_in_the_words_of_the_server() {
         expected: None,
         ..request(&change.attempt)
     };
-    let text = refused(change.bench.remote().push(&create));
+    let text = refused(change.fixture.remote().push(&create));
     assert!(text.contains("hidden"), "{text}");
 }
 
-/// So many bytes that do not become smaller.
+/// Returns incompressible content of this size.
 fn noise(bytes: usize) -> String {
     let mut state = 7_u64;
     let mut text = String::with_capacity(bytes);
@@ -359,16 +359,16 @@ fn noise(bytes: usize) -> String {
 fn a_push_that_is_too_large_is_refused_and_a_large_one_lands() {
     let change = change();
     let config = ["config", "receive.maxInputSize", "20000"];
-    change.bench.origin.git(&config).unwrap();
+    change.fixture.origin.git(&config).unwrap();
     let large = [write("a.yaml", &noise(900_000))];
     let (attempt, commit) = attempt(&change.store, Some(&change.tip), &large);
-    let mut remote = change.bench.remote();
+    let mut remote = change.fixture.remote();
     let text = refused(remote.push(&request(&attempt)));
     assert!(text.contains("exceeds maximum allowed size"), "{text}");
     let unset = ["config", "--unset", "receive.maxInputSize"];
-    change.bench.origin.git(&unset).unwrap();
+    change.fixture.origin.git(&unset).unwrap();
     assert_landed(&remote.push(&request(&attempt)), &commit);
-    change.bench.check_objects();
+    change.fixture.check_objects();
 }
 
 #[test]
@@ -377,23 +377,23 @@ fn an_empty_sha256_repository_gets_its_first_commit_and_takes_no_sha1_one() {
     let origin = server
         .create_repository_of("app", testkit::ObjectFormat::Sha256)
         .unwrap();
-    let bench = Bench::with(server, origin);
-    let mut remote = bench.remote();
+    let fixture = Fixture::with(server, origin);
+    let mut remote = fixture.remote();
     assert_eq!(
         remote.ls_remote().unwrap().object_format,
         ObjectFormat::Sha256,
         "said before there is a commit"
     );
-    let store = Store::create(&bench.store_dir(), ObjectFormat::Sha256).unwrap();
+    let store = Store::create(&fixture.store_dir(), ObjectFormat::Sha256).unwrap();
     let (first, commit) = attempt(&store, None, &[write("a.yaml", "a\n")]);
     let first = PushRequest {
         must_be_empty: true,
         ..request(&first)
     };
     assert_landed(&remote.push(&first), &commit);
-    bench.check_objects();
+    fixture.check_objects();
 
-    let wrong = bench.another_store("sha1");
+    let wrong = fixture.another_store("sha1");
     let (wrong, _) = attempt(&wrong, None, &[write("a.yaml", "a\n")]);
     let create = PushRequest {
         branch: branch("live"),
@@ -410,7 +410,7 @@ fn an_empty_sha256_repository_gets_its_first_commit_and_takes_no_sha1_one() {
 }
 
 #[test]
-fn a_hook_that_takes_its_time_does_not_time_out_while_it_talks_or_within_the_limit() {
+fn a_slow_hook_does_not_time_out_while_it_prints_or_stays_within_the_limit() {
     let change = change();
     change.hook("pre-receive", "sleep 4\n");
     let patient = Endpoint {
@@ -418,9 +418,9 @@ fn a_hook_that_takes_its_time_does_not_time_out_while_it_talks_or_within_the_lim
             idle_timeout: Duration::from_secs(30),
             ..Limits::RECOMMENDED
         },
-        ..change.bench.endpoint()
+        ..change.fixture.endpoint()
     };
-    let mut remote = change.bench.remote_at(&patient);
+    let mut remote = change.fixture.remote_at(&patient);
     assert_landed(&remote.push(&request(&change.attempt)), &change.commit);
 }
 
@@ -432,8 +432,8 @@ fn fifty_thousand_refs_are_read_and_too_many_are_a_bounded_error() {
         let tip = &change.tip;
         packed.push_str(&format!("{tip} refs/heads/x/{number:05}\n"));
     }
-    fs::write(change.bench.origin.path().join("packed-refs"), packed).unwrap();
-    let mut remote = change.bench.remote();
+    fs::write(change.fixture.origin.path().join("packed-refs"), packed).unwrap();
+    let mut remote = change.fixture.remote();
     assert_eq!(remote.ls_remote().unwrap().branches.len(), 50_001);
     assert_landed(&remote.push(&request(&change.attempt)), &change.commit);
 
@@ -442,23 +442,23 @@ fn fifty_thousand_refs_are_read_and_too_many_are_a_bounded_error() {
             max_advertised_refs: 1_000,
             ..Limits::RECOMMENDED
         },
-        ..change.bench.endpoint()
+        ..change.fixture.endpoint()
     };
-    let error = change.bench.remote_at(&few).ls_remote().unwrap_err();
+    let error = change.fixture.remote_at(&few).ls_remote().unwrap_err();
     assert!(matches!(error, RemoteError::TooLarge { .. }), "{error:?}");
 }
 
 #[test]
-fn many_pushes_of_one_process_stay_few_packs() {
+fn many_pushes_leave_few_local_packs() {
     const PUSHES: usize = 120;
     let change = change();
     let Change {
-        bench,
+        fixture,
         mut store,
         tip,
         ..
     } = change;
-    let mut remote = bench.remote();
+    let mut remote = fixture.remote();
     let mut base = tip;
     for round in 0..PUSHES {
         let edits = [write("a.yaml", &format!("round: {round}\n"))];
@@ -467,10 +467,10 @@ fn many_pushes_of_one_process_stay_few_packs() {
         store.accept(attempt).unwrap();
         base = commit;
     }
-    assert_eq!(bench.origin.commits("main").unwrap().len(), PUSHES + 1);
+    assert_eq!(fixture.origin.commits("main").unwrap().len(), PUSHES + 1);
     assert!(!store.is_worn());
     drop(store);
-    let packs = fs::read_dir(bench.store_dir().join("objects/pack")).unwrap();
+    let packs = fs::read_dir(fixture.store_dir().join("objects/pack")).unwrap();
     let packs = packs.filter(|file| {
         let path = file.as_ref().unwrap().path();
         path.extension().is_some_and(|it| it == "pack")
@@ -480,24 +480,24 @@ fn many_pushes_of_one_process_stay_few_packs() {
         2,
         "the first fetch, and what was accepted since"
     );
-    bench.check_objects();
+    fixture.check_objects();
 }
 
 #[test]
-fn a_branch_that_is_set_back_is_built_on_where_it_is() {
+fn a_rewound_branch_becomes_the_base() {
     let change = change();
     let Change {
-        bench,
+        fixture,
         mut store,
         tip,
         attempt: ours,
         commit,
         ..
     } = change;
-    let mut remote = bench.remote();
+    let mut remote = fixture.remote();
     assert_landed(&remote.push(&request(&ours)), &commit);
     store.accept(ours).unwrap();
-    bench
+    fixture
         .origin
         .git(&["update-ref", "refs/heads/main", tip.as_str()])
         .unwrap();
@@ -506,29 +506,29 @@ fn a_branch_that_is_set_back_is_built_on_where_it_is() {
     remote.fetch(&mut store, &now, Some(&commit)).unwrap();
     let (again, commit) = attempt(&store, Some(&now), &[write("b.yaml", "b\n")]);
     assert_landed(&remote.push(&request(&again)), &commit);
-    assert_eq!(bench.origin.files("main").unwrap(), ["a.yaml", "b.yaml"]);
-    bench.check_objects();
+    assert_eq!(fixture.origin.files("main").unwrap(), ["a.yaml", "b.yaml"]);
+    fixture.check_objects();
 }
 
 #[test]
-fn the_last_file_of_the_repository_can_go() {
-    let bench = Bench::seeded(&[("x/a.yaml", "a: 1\n")]);
-    let (mut remote, mut store, tip) = bench.fetched();
+fn the_last_file_of_the_repository_can_be_removed() {
+    let fixture = Fixture::seeded(&[("x/a.yaml", "a: 1\n")]);
+    let (mut remote, mut store, tip) = fixture.fetched();
     let (empty, none) = attempt(&store, Some(&tip), &[remove("x/a.yaml")]);
     assert_landed(&remote.push(&request(&empty)), &none);
     store.accept(empty).unwrap();
-    assert!(bench.origin.files("main").unwrap().is_empty());
+    assert!(fixture.origin.files("main").unwrap().is_empty());
     let (first, commit) = attempt(&store, Some(&none), &[write("y/z/b.yaml", "b\n")]);
     assert_landed(&remote.push(&request(&first)), &commit);
-    assert_eq!(bench.origin.files("main").unwrap(), ["y/z/b.yaml"]);
-    bench.check_objects();
+    assert_eq!(fixture.origin.files("main").unwrap(), ["y/z/b.yaml"]);
+    fixture.check_objects();
 }
 
 #[test]
-fn a_push_that_is_called_off_sent_nothing_or_is_settled_by_looking() {
+fn a_cancelled_push_sent_nothing_or_is_resolved_by_ls_remote() {
     let change = change();
     let asked = Arc::new(AtomicUsize::new(0));
-    let silent = Relay::start(change.bench.server.address(), {
+    let silent = Relay::start(change.fixture.server.address(), {
         let asked = Arc::clone(&asked);
         move |line| {
             let is_push = line.starts_with("POST") && line.contains("git-receive-pack");
@@ -539,15 +539,15 @@ fn a_push_that_is_called_off_sent_nothing_or_is_settled_by_looking() {
             Fate::Pass
         }
     });
-    let mut remote = change.bench.remote_at(&endpoint(&silent.url("app.git")));
+    let mut remote = change.fixture.remote_at(&endpoint(&silent.url("app.git")));
     let request = request(&change.attempt);
     let pushing = thread::spawn(move || (remote.push(&request), remote, request));
     let until_sent = || (asked.load(Ordering::SeqCst) > 0).then_some(());
     testkit::wait::until("the pack", testkit::wait::GENEROUS, until_sent).unwrap();
-    change.bench.cancel.cancel();
+    change.fixture.cancel.cancel();
     let (outcome, mut remote, request) = pushing.join().unwrap();
     assert_ambiguous(&outcome, &change.commit);
-    // Called off before it began: nothing is sent any more.
+    // Cancelled before it starts, so nothing is sent.
     let outcome = remote.push(&request);
     assert!(
         matches!(outcome, PushOutcome::Failed(RemoteError::Cancelled)),
@@ -557,16 +557,16 @@ fn a_push_that_is_called_off_sent_nothing_or_is_settled_by_looking() {
 }
 
 #[test]
-fn a_rejection_that_no_look_confirms_may_have_landed() {
+fn a_rejection_is_ambiguous_if_the_following_ls_remote_fails() {
     let change = change();
     change.hook("pre-receive", "exit 1\n");
     let requests = AtomicUsize::new(0);
-    let relay = Relay::start(change.bench.server.address(), move |_| {
+    let relay = Relay::start(change.fixture.server.address(), move |_| {
         match requests.fetch_add(1, Ordering::SeqCst) {
             0 | 1 => Fate::Pass,
             _ => Fate::Answer(answer("503 Service Unavailable", &[], "")),
         }
     });
-    let mut remote = change.bench.remote_at(&endpoint(&relay.url("app.git")));
+    let mut remote = change.fixture.remote_at(&endpoint(&relay.url("app.git")));
     assert_ambiguous(&remote.push(&request(&change.attempt)), &change.commit);
 }

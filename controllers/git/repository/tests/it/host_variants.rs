@@ -9,20 +9,20 @@ use repository::{Remote, RemoteError, TlsTrust};
 use testkit::pki::{self, CertifiedKey};
 use testkit::{GitServer, SshSetup, Workbench};
 
-use crate::support::ssh::SshBench;
-use crate::support::{Bench, endpoint};
+use crate::support::ssh::SshFixture;
+use crate::support::{Fixture, endpoint};
 
 #[test]
 fn a_self_signed_host_is_trusted_only_with_its_own_valid_certificate() {
     let server = GitServer::builder().tls().start().unwrap();
     let origin = server.create_repository("app").unwrap();
-    let bench = Bench::with(server, origin);
+    let fixture = Fixture::with(server, origin);
     let ls_remote = |served: &CertifiedKey, trusted: &CertifiedKey| {
-        bench.server.serve_certificate(served).unwrap();
-        let mut endpoint = bench.endpoint();
+        fixture.server.serve_certificate(served).unwrap();
+        let mut endpoint = fixture.endpoint();
         let bundle = CaBundle::from_pem(trusted.certificate.as_bytes()).unwrap();
         endpoint.trust = TlsTrust::SystemAnd(bundle);
-        bench.remote_at(&endpoint).ls_remote().map(drop)
+        fixture.remote_at(&endpoint).ls_remote().map(drop)
     };
     let good = pki::self_signed("127.0.0.1", 2100).unwrap();
     ls_remote(&good, &good).unwrap();
@@ -60,8 +60,8 @@ fn a_content_type_with_a_charset_is_accepted() {
         let head = format!("Content-Type: {kind}\r\nContent-Length: {}", body.len());
         write!(stream, "HTTP/1.1 200 OK\r\n{head}\r\n\r\n{body}").unwrap();
     });
-    let bench = Bench::empty();
-    bench.remote_at(&endpoint(&url)).prove_push().unwrap();
+    let fixture = Fixture::empty();
+    fixture.remote_at(&endpoint(&url)).prove_push().unwrap();
     host.join().unwrap();
 }
 
@@ -92,7 +92,7 @@ fn an_ssh_host_may_offer_only_nist_curves_or_a_group_of_2048_bits() {
             ),
             ..SshSetup::default()
         };
-        let ssh = SshBench::with(&[("a.yaml", "a: 1\n")], &setup);
+        let ssh = SshFixture::with(&[("a.yaml", "a: 1\n")], &setup);
         let refs = ssh.remote().ls_remote();
         assert!(refs.is_ok(), "{exchange}: {refs:?}");
         assert!(!ssh.host.log().contains("no suitable primes"));

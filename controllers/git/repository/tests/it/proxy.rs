@@ -1,11 +1,10 @@
-//! Behind a proxy that the environment names. The environment belongs to a process, so each row is a process
-//! of its own: this program, started again.
+//! Proxy settings from the environment. Each case runs in a child process with its own variables.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
     clippy::disallowed_methods,
     clippy::print_stdout,
-    reason = "a test ends at the first surprise; it starts itself and prints what that came to"
+    reason = "a test reports a failure by panicking, and reads the output of a child process"
 )]
 
 use std::io::{Read, Write};
@@ -15,18 +14,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 
-use crate::support::{Bench, endpoint};
+use crate::support::{Fixture, endpoint};
 use repository::{Endpoint, HttpRemote, ProxyPolicy, Remote, SecretData, TlsTrust};
 use testkit::GitServer;
 use tokio_util::sync::CancellationToken;
 
-/// Set in the process that looks at a repository: its address.
+/// The repository URL. It is set only in the child process.
 const ROLE: &str = "LOOK_THROUGH_PROXY";
 const AUTHORITY: &str = "LOOK_THROUGH_PROXY_AUTHORITY";
-/// `user:secret` as a proxy is told it.
+/// `user:secret` as a proxy authorization header.
 const AUTHORIZATION: &str = "proxy-authorization: Basic dXNlcjpzZWNyZXQ=";
 
-/// Looks at a repository and prints what that came to. A run of the tests that is not such a process returns at once.
+/// The child process: runs ls-remote and prints the result.
 #[test]
 fn ls_remote() {
     let Ok(url) = std::env::var(ROLE) else {
@@ -53,10 +52,10 @@ fn ls_remote() {
     }
 }
 
-/// A proxy that lets through who knows the password, and counts.
+/// A CONNECT proxy that requires a password and counts its tunnels.
 struct Proxy {
     port: u16,
-    let_through: Arc<AtomicUsize>,
+    tunnels: Arc<AtomicUsize>,
     stop: Arc<AtomicBool>,
     thread: Option<thread::JoinHandle<()>>,
 }
@@ -65,24 +64,24 @@ impl Proxy {
     fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
-        let (let_through, stop) = (
+        let (tunnels, stop) = (
             Arc::new(AtomicUsize::new(0)),
             Arc::new(AtomicBool::new(false)),
         );
         let thread = thread::spawn({
-            let (let_through, stop) = (Arc::clone(&let_through), Arc::clone(&stop));
+            let (tunnels, stop) = (Arc::clone(&tunnels), Arc::clone(&stop));
             move || {
                 for client in listener.incoming() {
                     if stop.load(Ordering::SeqCst) {
                         break;
                     }
-                    serve(client.unwrap(), &let_through);
+                    serve(client.unwrap(), &tunnels);
                 }
             }
         });
         Self {
             port,
-            let_through,
+            tunnels,
             stop,
             thread: Some(thread),
         }
@@ -98,7 +97,7 @@ impl Drop for Proxy {
     }
 }
 
-fn serve(mut client: TcpStream, let_through: &AtomicUsize) {
+fn serve(mut client: TcpStream, tunnels: &AtomicUsize) {
     let mut head = Vec::new();
     let mut byte = [0];
     while !head.ends_with(b"\r\n\r\n") {
@@ -119,13 +118,13 @@ fn serve(mut client: TcpStream, let_through: &AtomicUsize) {
         client.write_all(answer.as_bytes()).unwrap();
         return;
     };
-    let_through.fetch_add(1, Ordering::SeqCst);
+    tunnels.fetch_add(1, Ordering::SeqCst);
     let mut server = TcpStream::connect(target).unwrap();
     client.write_all(b"HTTP/1.1 200 Connected\r\n\r\n").unwrap();
     let (mut from_client, mut to_server) =
         (client.try_clone().unwrap(), server.try_clone().unwrap());
     let there = thread::spawn(move || {
-        // Either side may hang up when it has what it wants.
+        // Either side may close the connection first.
         drop(std::io::copy(&mut from_client, &mut to_server));
         drop(to_server.shutdown(std::net::Shutdown::Write));
     });
@@ -135,13 +134,13 @@ fn serve(mut client: TcpStream, let_through: &AtomicUsize) {
 }
 
 #[test]
-fn a_proxy_of_the_environment_is_used_with_its_password_and_not_for_what_is_excepted() {
+fn https_proxy_is_used_with_its_credentials_unless_no_proxy_matches() {
     let server = GitServer::builder().tls().start().unwrap();
     let origin = server.create_repository("app").unwrap();
     origin.seed(&[("a.yaml", "a: 1\n")]).unwrap();
-    let bench = Bench::with(server, origin);
-    let url = bench.server.url("app");
-    let authority = bench.server.authority().unwrap();
+    let fixture = Fixture::with(server, origin);
+    let url = fixture.server.url("app");
+    let authority = fixture.server.authority().unwrap();
     let proxy = Proxy::start();
     let right = format!("http://user:secret@127.0.0.1:{}", proxy.port);
     let wrong = format!("http://user:mistaken@127.0.0.1:{}", proxy.port);
@@ -152,15 +151,15 @@ fn a_proxy_of_the_environment_is_used_with_its_password_and_not_for_what_is_exce
         .split([':', '/'])
         .next()
         .unwrap();
-    let rows = [
+    let cases = [
         (&right, "", "looked", true),
         (&right, "example.com,10.0.0.0/8", "looked", true),
         (&right, host, "looked", false),
         (&right, "10.0.0.0/8,127.0.0.0/8", "looked", false),
         (&wrong, "", "failed: the host cannot be reached", false),
     ];
-    for (address, except, expected, is_used) in rows {
-        let before = proxy.let_through.load(Ordering::SeqCst);
+    for (address, except, expected, is_used) in cases {
+        let before = proxy.tunnels.load(Ordering::SeqCst);
         let child = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", "proxy::ls_remote", "--nocapture"])
             .env(ROLE, &url)
@@ -169,14 +168,14 @@ fn a_proxy_of_the_environment_is_used_with_its_password_and_not_for_what_is_exce
             .env("NO_PROXY", except)
             .output()
             .unwrap();
-        let said = String::from_utf8(child.stdout).unwrap();
-        assert!(said.contains(expected), "{address} {except}: {said}");
+        let printed = String::from_utf8(child.stdout).unwrap();
+        assert!(printed.contains(expected), "{address} {except}: {printed}");
         assert!(
-            !said.contains("secret") && !said.contains("mistaken"),
-            "{said}"
+            !printed.contains("secret") && !printed.contains("mistaken"),
+            "{printed}"
         );
         // A second request may open a connection of its own before the first one's is free again.
-        let used = proxy.let_through.load(Ordering::SeqCst) > before;
+        let used = proxy.tunnels.load(Ordering::SeqCst) > before;
         assert_eq!(used, is_used, "{address} {except}");
     }
 }

@@ -2,7 +2,7 @@
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
-    reason = "a test ends at the first surprise, also in its helpers"
+    reason = "a test reports a failure by panicking"
 )]
 
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::support::{
-    Bench, assert_landed, attempt, branch, commit_id, content, endpoint, folder, remove, request,
+    Fixture, assert_landed, attempt, branch, commit_id, content, endpoint, folder, remove, request,
     text, write,
 };
 use model::{CommitId, Secret};
@@ -21,8 +21,8 @@ use testkit::relay::{Fate, Relay, answer};
 
 #[test]
 fn a_commit_lands_and_the_next_builds_on_it() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n"), ("keep.yaml", "keep\n")]);
-    let (mut remote, mut store, tip) = bench.fetched();
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n"), ("keep.yaml", "keep\n")]);
+    let (mut remote, mut store, tip) = fixture.fetched();
     let mut base = tip;
     for round in 0..3 {
         let edits = [write("a.yaml", &format!("round: {round}\n"))];
@@ -32,17 +32,20 @@ fn a_commit_lands_and_the_next_builds_on_it() {
         store.accept(attempt).unwrap();
         base = commit;
     }
-    assert_eq!(bench.origin.branch("main").as_deref(), Some(base.as_str()));
-    assert_eq!(bench.origin.file("main", "a.yaml").unwrap(), "round: 2\n");
-    assert_eq!(bench.origin.file("main", "keep.yaml").unwrap(), "keep\n");
-    assert_eq!(bench.origin.commits("main").unwrap().len(), 4);
-    bench.check_objects();
+    assert_eq!(
+        fixture.origin.branch("main").as_deref(),
+        Some(base.as_str())
+    );
+    assert_eq!(fixture.origin.file("main", "a.yaml").unwrap(), "round: 2\n");
+    assert_eq!(fixture.origin.file("main", "keep.yaml").unwrap(), "keep\n");
+    assert_eq!(fixture.origin.commits("main").unwrap().len(), 4);
+    fixture.check_objects();
 }
 
 #[test]
 fn several_commits_go_in_one_push() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (mut remote, store, tip) = bench.fetched();
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (mut remote, store, tip) = fixture.fetched();
     let mut chain = Attempt::new(&store, Some(&tip)).unwrap();
     let one = [write("x/one.yaml", "1\n")];
     chain.commit(&one, &text("one")).unwrap().unwrap();
@@ -55,10 +58,10 @@ fn several_commits_go_in_one_push() {
     assert_eq!(snapshot.files.len(), 2);
     assert_landed(&remote.push(&request(&chain)), &last);
     assert_eq!(
-        bench.origin.files("main").unwrap(),
+        fixture.origin.files("main").unwrap(),
         ["x/one.yaml", "x/two.yaml"]
     );
-    let log = bench
+    let log = fixture
         .origin
         .git(&["log", "--format=%s|%b|%an|%ae|%cn|%ct|%ci", "-1", "main"])
         .unwrap();
@@ -66,15 +69,15 @@ fn several_commits_go_in_one_push() {
         log.starts_with("two|with a body\n|Alice|alice@example.com|GitOps Reverser|1700000000|")
     );
     assert!(log.ends_with("+0000"), "{log}");
-    assert_eq!(bench.origin.commits("main").unwrap().len(), 3);
-    bench.check_objects();
+    assert_eq!(fixture.origin.commits("main").unwrap().len(), 3);
+    fixture.check_objects();
 }
 
 #[test]
 fn the_first_commit_starts_the_history_of_an_empty_repository() {
-    let bench = Bench::empty();
-    let mut remote = bench.remote();
-    let mut store = bench.store();
+    let fixture = Fixture::empty();
+    let mut remote = fixture.remote();
+    let mut store = fixture.store();
     let (attempt, commit) = attempt(&store, None, &[write("a.yaml", "a: 1\n")]);
     let first = PushRequest {
         must_be_empty: true,
@@ -82,22 +85,22 @@ fn the_first_commit_starts_the_history_of_an_empty_repository() {
     };
     assert_landed(&remote.push(&first), &commit);
     store.accept(attempt).unwrap();
-    assert_eq!(bench.origin.commits("main").unwrap(), [commit.as_str()]);
+    assert_eq!(fixture.origin.commits("main").unwrap(), [commit.as_str()]);
     let snapshot = store.snapshot(&commit, &folder(".")).unwrap();
     assert_eq!(
         content(&store, &snapshot, "a.yaml").as_deref(),
         Some(&b"a: 1\n"[..])
     );
-    bench.check_objects();
+    fixture.check_objects();
 }
 
 #[test]
-fn a_first_commit_never_becomes_an_orphan_beside_others() {
-    let bench = Bench::empty();
-    let store = bench.store();
+fn a_root_commit_is_not_pushed_to_a_nonempty_repository() {
+    let fixture = Fixture::empty();
+    let store = fixture.store();
     let (attempt, _) = attempt(&store, None, &[write("a.yaml", "a: 1\n")]);
-    let tip = bench.origin.seed(&[("b.yaml", "b: 1\n")]).unwrap();
-    bench
+    let tip = fixture.origin.seed(&[("b.yaml", "b: 1\n")]).unwrap();
+    fixture
         .origin
         .git(&["branch", "-m", "main", "other"])
         .unwrap();
@@ -105,7 +108,7 @@ fn a_first_commit_never_becomes_an_orphan_beside_others() {
         must_be_empty: true,
         ..request(&attempt)
     };
-    let outcome = bench.remote().push(&first);
+    let outcome = fixture.remote().push(&first);
     let PushOutcome::Moved { now, advertisement } = outcome else {
         panic!("{outcome:?}");
     };
@@ -114,13 +117,13 @@ fn a_first_commit_never_becomes_an_orphan_beside_others() {
         advertisement.branch(&branch("other")),
         Some(&commit_id(&tip))
     );
-    assert_eq!(bench.origin.branch("main"), None);
+    assert_eq!(fixture.origin.branch("main"), None);
 }
 
 #[test]
 fn a_new_branch_starts_from_its_parent_if_that_has_not_moved() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (mut remote, store, tip) = bench.fetched();
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (mut remote, store, tip) = fixture.fetched();
     let (attempt, commit) = attempt(&store, Some(&tip), &[write("b.yaml", "b\n")]);
     let create = PushRequest {
         branch: branch("live"),
@@ -128,20 +131,20 @@ fn a_new_branch_starts_from_its_parent_if_that_has_not_moved() {
         parent_check: Some((branch("main"), tip.clone())),
         ..request(&attempt)
     };
-    let clone = bench.server.clone("app").unwrap();
+    let clone = fixture.server.clone("app").unwrap();
     clone.commit("the parent moves").unwrap();
     clone.push().unwrap();
     assert!(matches!(
         remote.push(&create),
         PushOutcome::Moved { now: None, .. }
     ));
-    bench
+    fixture
         .origin
         .git(&["update-ref", "refs/heads/main", tip.as_str()])
         .unwrap();
     assert_landed(&remote.push(&create), &commit);
     assert_eq!(
-        bench.origin.commits("live").unwrap(),
+        fixture.origin.commits("live").unwrap(),
         [commit.as_str(), tip.as_str()]
     );
     assert_landed(&remote.push(&create), &commit);
@@ -155,10 +158,10 @@ fn a_new_branch_starts_from_its_parent_if_that_has_not_moved() {
 
 #[test]
 fn a_race_lost_before_the_session_sends_nothing() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (mut remote, store, tip) = bench.fetched();
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (mut remote, store, tip) = fixture.fetched();
     let (attempt, _) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
-    let clone = bench.server.clone("app").unwrap();
+    let clone = fixture.server.clone("app").unwrap();
     clone.write("a.yaml", "theirs\n").unwrap();
     let theirs = commit_id(&clone.commit("theirs").unwrap());
     clone.push().unwrap();
@@ -167,14 +170,14 @@ fn a_race_lost_before_the_session_sends_nothing() {
         panic!("{outcome:?}");
     };
     assert_eq!(now, Some(theirs));
-    let pushes = bench
+    let pushes = fixture
         .server
         .requests()
         .into_iter()
         .filter(|request| request.method == "POST" && request.path.ends_with("git-receive-pack"))
         .count();
     assert_eq!(pushes, 1, "only the other person's");
-    bench
+    fixture
         .origin
         .git(&["update-ref", "-d", "refs/heads/main"])
         .unwrap();
@@ -185,12 +188,12 @@ fn a_race_lost_before_the_session_sends_nothing() {
 }
 
 #[test]
-fn a_race_lost_after_the_comparison_is_recognised_by_looking() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (mut remote, store, tip) = bench.fetched();
+fn a_race_lost_after_the_advertisement_is_detected_by_ls_remote() {
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (mut remote, store, tip) = fixture.fetched();
     let (attempt, _) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
     // The hook moves the branch between the server's advertisement and its own comparison.
-    bench
+    fixture
         .origin
         .install_hook(
             "pre-receive",
@@ -205,16 +208,19 @@ fn a_race_lost_after_the_comparison_is_recognised_by_looking() {
     let PushOutcome::Moved { now, .. } = outcome else {
         panic!("{outcome:?}");
     };
-    assert_eq!(now.unwrap().as_str(), bench.origin.branch("main").unwrap());
-    assert_eq!(bench.origin.commits("main").unwrap()[1], tip.as_str());
+    assert_eq!(
+        now.unwrap().as_str(),
+        fixture.origin.branch("main").unwrap()
+    );
+    assert_eq!(fixture.origin.commits("main").unwrap()[1], tip.as_str());
 }
 
 #[test]
-fn a_hook_that_says_no_is_quoted() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (mut remote, store, tip) = bench.fetched();
+fn a_hook_rejection_is_quoted() {
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (mut remote, store, tip) = fixture.fetched();
     let (attempt, commit) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
-    bench
+    fixture
         .origin
         .install_hook(
             "pre-receive",
@@ -226,30 +232,30 @@ fn a_hook_that_says_no_is_quoted() {
         panic!("{outcome:?}");
     };
     assert_eq!(text, "pre-receive hook declined: ask [1m the platform team");
-    bench.origin.remove_hook("pre-receive").unwrap();
+    fixture.origin.remove_hook("pre-receive").unwrap();
     assert_landed(&remote.push(&request(&attempt)), &commit);
 }
 
 #[test]
-fn a_hook_that_prints_our_own_password_is_quoted_without_it() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (_, store, tip) = bench.fetched();
+fn our_password_is_redacted_from_hook_output() {
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (_, store, tip) = fixture.fetched();
     let (attempt, _) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
     let password = "0a1b/2c3d";
-    bench
+    fixture
         .server
         .set_access(testkit::Access::basic("me", password));
     let credential = Credential::Basic {
         username: "me".to_owned(),
         password: Secret::new(password.to_owned()),
     };
-    let mut remote = bench.remote_at(&Endpoint {
+    let mut remote = fixture.remote_at(&Endpoint {
         credential,
-        ..bench.endpoint()
+        ..fixture.endpoint()
     });
     let script =
         format!("#!/bin/sh\necho 'nobody called me with {password} may push' >&2\nexit 1\n");
-    bench.origin.install_hook("pre-receive", &script).unwrap();
+    fixture.origin.install_hook("pre-receive", &script).unwrap();
     let outcome = remote.push(&request(&attempt));
     let PushOutcome::Refused { text } = outcome else {
         panic!("{outcome:?}");
@@ -261,11 +267,11 @@ fn a_hook_that_prints_our_own_password_is_quoted_without_it() {
 }
 
 #[test]
-fn a_locked_ref_is_worth_another_try() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (mut remote, store, tip) = bench.fetched();
+fn a_locked_ref_is_a_transient_failure() {
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (mut remote, store, tip) = fixture.fetched();
     let (attempt, commit) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
-    let lock = bench.origin.path().join("refs/heads/main.lock");
+    let lock = fixture.origin.path().join("refs/heads/main.lock");
     std::fs::write(&lock, "").unwrap();
     let outcome = remote.push(&request(&attempt));
     assert!(
@@ -280,9 +286,9 @@ fn a_locked_ref_is_worth_another_try() {
 }
 
 #[test]
-fn history_that_the_server_lacks_is_named() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (mut remote, mut store, tip) = bench.fetched();
+fn history_missing_on_the_server_is_reported() {
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (mut remote, mut store, tip) = fixture.fetched();
     let (lost, middle) = attempt(&store, Some(&tip), &[write("a.yaml", "never pushed\n")]);
     store.accept(lost).unwrap();
     let (attempt, _) = attempt(&store, Some(&middle), &[write("b.yaml", "b\n")]);
@@ -299,27 +305,27 @@ fn history_that_the_server_lacks_is_named() {
 
 #[test]
 fn a_wrong_password_is_a_failure_in_which_nothing_was_sent() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let (mut remote, store, tip) = bench.fetched();
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let (mut remote, store, tip) = fixture.fetched();
     let (attempt, _) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
-    bench
+    fixture
         .server
         .set_access(testkit::Access::basic("me", "right"));
     assert!(matches!(
         remote.push(&request(&attempt)),
         PushOutcome::Failed(RemoteError::Unauthorized)
     ));
-    bench.server.stop();
+    fixture.server.stop();
     assert!(matches!(
         remote.push(&request(&attempt)),
         PushOutcome::Failed(RemoteError::Unreachable { .. })
     ));
 }
 
-/// Spoils the first push and lets everything else pass.
-fn spoiling(bench: &Bench, fate: Fate) -> Relay {
+/// Injects a fault into the first push only.
+fn faulty_relay(fixture: &Fixture, fate: Fate) -> Relay {
     let done = Arc::new(AtomicBool::new(false));
-    Relay::start(bench.server.address(), move |line| {
+    Relay::start(fixture.server.address(), move |line| {
         let push = line.starts_with("POST") && line.contains("git-receive-pack");
         if push && !done.swap(true, Ordering::SeqCst) {
             fate.clone()
@@ -330,7 +336,7 @@ fn spoiling(bench: &Bench, fate: Fate) -> Relay {
 }
 
 #[test]
-fn an_answer_that_is_lost_is_ambiguous_and_the_same_request_settles_it() {
+fn a_lost_response_is_ambiguous_and_a_retry_resolves_it() {
     let unavailable = || answer("503 Service Unavailable", &[("retry-after", "7")], "");
     let landed_before = [
         (Fate::Answer(unavailable()), false),
@@ -345,29 +351,29 @@ fn an_answer_that_is_lost_is_ambiguous_and_the_same_request_settles_it() {
         (Fate::Cut(30), true),
     ];
     for (fate, landed) in landed_before {
-        let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-        let relay = spoiling(&bench, fate.clone());
-        let (_, store, tip) = bench.fetched();
-        let mut remote = bench.remote_at(&endpoint(&relay.url("app.git")));
+        let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+        let relay = faulty_relay(&fixture, fate.clone());
+        let (_, store, tip) = fixture.fetched();
+        let mut remote = fixture.remote_at(&endpoint(&relay.url("app.git")));
         let (attempt, commit) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
         let outcome = remote.push(&request(&attempt));
         let PushOutcome::Ambiguous { sent, .. } = outcome else {
             panic!("{fate:?}: {outcome:?}");
         };
         assert_eq!(sent, commit);
-        let at_server = bench.origin.branch("main").unwrap();
+        let at_server = fixture.origin.branch("main").unwrap();
         assert_eq!(at_server == commit.as_str(), landed, "{fate:?}");
         assert_landed(&remote.push(&request(&attempt)), &commit);
-        assert_eq!(bench.origin.commits("main").unwrap().len(), 2, "{fate:?}");
-        bench.check_objects();
+        assert_eq!(fixture.origin.commits("main").unwrap().len(), 2, "{fate:?}");
+        fixture.check_objects();
     }
 }
 
 #[test]
-fn a_server_that_falls_silent_after_the_pack_is_ambiguous_within_the_limit() {
-    let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-    let relay = spoiling(&bench, Fate::Silence);
-    let (_, store, tip) = bench.fetched();
+fn a_timeout_after_sending_the_pack_is_ambiguous() {
+    let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+    let relay = faulty_relay(&fixture, Fate::Silence);
+    let (_, store, tip) = fixture.fetched();
     let impatient = Endpoint {
         limits: Limits {
             idle_timeout: Duration::from_secs(3),
@@ -375,7 +381,7 @@ fn a_server_that_falls_silent_after_the_pack_is_ambiguous_within_the_limit() {
         },
         ..endpoint(&relay.url("app.git"))
     };
-    let mut remote = bench.remote_at(&impatient);
+    let mut remote = fixture.remote_at(&impatient);
     let (attempt, commit) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
     let outcome = remote.push(&request(&attempt));
     assert!(
@@ -392,7 +398,7 @@ fn a_server_that_falls_silent_after_the_pack_is_ambiguous_within_the_limit() {
 }
 
 #[test]
-fn a_request_that_is_turned_away_is_no_riddle() {
+fn an_http_rejection_is_not_ambiguous() {
     let cases = [
         (answer("401 Unauthorized", &[], ""), "Failed(Unauthorized"),
         (answer("413 Too Large", &[], ""), "Failed(ServerError"),
@@ -406,10 +412,10 @@ fn a_request_that_is_turned_away_is_no_riddle() {
         ),
     ];
     for (page, expected) in cases {
-        let bench = Bench::seeded(&[("a.yaml", "a: 1\n")]);
-        let relay = spoiling(&bench, Fate::Answer(page));
-        let (_, store, tip) = bench.fetched();
-        let mut remote = bench.remote_at(&endpoint(&relay.url("app.git")));
+        let fixture = Fixture::seeded(&[("a.yaml", "a: 1\n")]);
+        let relay = faulty_relay(&fixture, Fate::Answer(page));
+        let (_, store, tip) = fixture.fetched();
+        let mut remote = fixture.remote_at(&endpoint(&relay.url("app.git")));
         let (attempt, _) = attempt(&store, Some(&tip), &[write("a.yaml", "ours\n")]);
         let outcome = format!("{:?}", remote.push(&request(&attempt)));
         assert!(outcome.starts_with(expected), "{outcome}");
@@ -417,13 +423,13 @@ fn a_request_that_is_turned_away_is_no_riddle() {
 }
 
 /// A flat folder whose tree is large, and a request that changes one file of it.
-fn large_folder() -> (Bench, Attempt, CommitId) {
+fn large_folder() -> (Fixture, Attempt, CommitId) {
     let names: Vec<String> = (0..500)
         .map(|number| format!("f/{number:04}.yaml"))
         .collect();
     let files: Vec<_> = names.iter().map(|name| (name.as_str(), "a: 1\n")).collect();
-    let bench = Bench::seeded(&files);
-    let (_, store, tip) = bench.fetched();
+    let fixture = Fixture::seeded(&files);
+    let (_, store, tip) = fixture.fetched();
     let mut chain = Attempt::new(&store, Some(&tip)).unwrap();
     let edits = [write("f/0200.yaml", "a: 2\n"), remove("f/0300.yaml")];
     chain.commit(&edits, &text("one")).unwrap().unwrap();
@@ -432,24 +438,27 @@ fn large_folder() -> (Bench, Attempt, CommitId) {
         write("f/0200/below.yaml", ""),
     ];
     let last = chain.commit(&more, &text("two")).unwrap().unwrap();
-    (bench, chain, last)
+    (fixture, chain, last)
 }
 
-fn check_large_folder(bench: &Bench) {
-    let files = bench.origin.files("main").unwrap();
+fn check_large_folder(fixture: &Fixture) {
+    let files = fixture.origin.files("main").unwrap();
     assert_eq!(files.len(), 501);
-    assert_eq!(bench.origin.file("main", "f/0200.yaml").unwrap(), "a: 2\n");
-    assert_eq!(bench.origin.file("main", "f/new.yaml").unwrap(), "a: 3\n");
-    bench.check_objects();
+    assert_eq!(
+        fixture.origin.file("main", "f/0200.yaml").unwrap(),
+        "a: 2\n"
+    );
+    assert_eq!(fixture.origin.file("main", "f/new.yaml").unwrap(), "a: 3\n");
+    fixture.check_objects();
 }
 
 #[test]
-fn of_a_large_folder_only_the_change_is_sent() {
-    let (bench, chain, last) = large_folder();
-    let relay = Relay::start(bench.server.address(), |_| Fate::Pass);
-    let mut remote = bench.remote_at(&endpoint(&relay.url("app.git")));
+fn a_change_in_a_large_tree_is_sent_as_a_delta() {
+    let (fixture, chain, last) = large_folder();
+    let relay = Relay::start(fixture.server.address(), |_| Fate::Pass);
+    let mut remote = fixture.remote_at(&endpoint(&relay.url("app.git")));
     assert_landed(&remote.push(&request(&chain)), &last);
-    check_large_folder(&bench);
+    check_large_folder(&fixture);
     let lengths: Vec<usize> = relay
         .seen()
         .iter()
@@ -464,14 +473,14 @@ fn of_a_large_folder_only_the_change_is_sent() {
 }
 
 #[test]
-fn a_server_that_lost_what_the_change_is_made_to_gets_all_of_it() {
-    let (bench, chain, last) = large_folder();
+fn a_server_that_lacks_the_delta_base_gets_full_objects() {
+    let (fixture, chain, last) = large_folder();
     let report =
         "0028unpack unpack-objects abnormal exit\n0026ng refs/heads/main unpacker error\n0000";
     let in_band = format!("{:04x}\u{1}{report}0000", report.len() + 5);
     let kind = [("content-type", "application/x-git-receive-pack-result")];
-    let relay = spoiling(&bench, Fate::Answer(answer("200 OK", &kind, &in_band)));
-    let mut remote = bench.remote_at(&endpoint(&relay.url("app.git")));
+    let relay = faulty_relay(&fixture, Fate::Answer(answer("200 OK", &kind, &in_band)));
+    let mut remote = fixture.remote_at(&endpoint(&relay.url("app.git")));
     assert_landed(&remote.push(&request(&chain)), &last);
-    check_large_folder(&bench);
+    check_large_folder(&fixture);
 }

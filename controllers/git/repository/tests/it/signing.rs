@@ -1,4 +1,4 @@
-//! Commits that we sign, judged by the real `git` and `ssh-keygen`.
+//! Commit signatures, verified by `git` and `ssh-keygen`.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
@@ -17,7 +17,7 @@ use tempfile::TempDir;
 
 const PASSPHRASE: &str = "open sesame";
 
-/// A key as a person makes it.
+/// The `ssh-keygen` options for one kind of key.
 struct Kind {
     title: &'static str,
     arguments: &'static [&'static str],
@@ -67,7 +67,10 @@ const KINDS: [Kind; 10] = [
 
 fn run(program: &str, arguments: &[&str], dir: &Path, input: &[u8]) -> Output {
     use std::io::Write as _;
-    #[allow(clippy::disallowed_methods, reason = "tests judge by other programs")]
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "tests compare with reference programs"
+    )]
     let mut child = Command::new(program)
         .args(arguments)
         .current_dir(dir)
@@ -91,7 +94,7 @@ fn succeeds(program: &str, arguments: &[&str], dir: &Path, input: &[u8]) -> Stri
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Makes a key with `ssh-keygen` and returns the text of its private half.
+/// Generates a private key with `ssh-keygen`.
 fn keygen(dir: &Path, kind: &Kind) -> Secret<String> {
     let file = dir.join("key");
     for old in [&file, &dir.join("key.pub")] {
@@ -120,7 +123,7 @@ fn read(text: &Secret<String>, passphrase: &str) -> Result<SigningKey, SigningKe
 static KEY: LazyLock<SigningKey> =
     LazyLock::new(|| SigningKey::generate(&mut rand::rng(), None).unwrap().key);
 
-/// Makes one signed commit on an empty store, and the file that tells git whom to believe.
+/// Creates a signed commit in an empty store, and an allowed-signers file.
 fn signed(dir: &Path, format: ObjectFormat, key: &SigningKey, text: &CommitText) -> String {
     let at = dir.join("store");
     let mut store = Store::create(&at, format).unwrap();
@@ -137,8 +140,8 @@ fn signed(dir: &Path, format: ObjectFormat, key: &SigningKey, text: &CommitText)
     commit.to_string()
 }
 
-/// Lets git judge the commit, and ssh-keygen the signature that stands in it.
-fn judge(dir: &Path, commit: &str, title: &str) {
+/// Verifies the commit with `git` and its signature with `ssh-keygen`.
+fn assert_verifies(dir: &Path, commit: &str, title: &str) {
     let store = dir.join("store");
     let allowed = dir.join("allowed");
     let option = format!("gpg.ssh.allowedSignersFile={}", allowed.display());
@@ -148,16 +151,16 @@ fn judge(dir: &Path, commit: &str, title: &str) {
         &store,
         b"",
     );
-    let said = String::from_utf8_lossy(&verified.stderr).into_owned();
+    let printed = String::from_utf8_lossy(&verified.stderr).into_owned();
     assert!(verified.status.success(), "{title}: {verified:?}");
     assert!(
-        said.starts_with("Good \"git\" signature for"),
-        "{title}: {said}"
+        printed.starts_with("Good \"git\" signature for"),
+        "{title}: {printed}"
     );
     succeeds("git", &["fsck", "--full", "--strict", commit], &store, b"");
 
     let whole = succeeds("git", &["cat-file", "commit", commit], &store, b"");
-    let (signature, signed) = taken_apart(&whole);
+    let (signature, signed) = split_signature(&whole);
     fs::write(dir.join("signature"), signature).unwrap();
     let verify = |verb: &[&str]| {
         let mut arguments = vec!["-Y"];
@@ -174,7 +177,7 @@ fn judge(dir: &Path, commit: &str, title: &str) {
 }
 
 /// Separates a commit into its signature and what was signed.
-fn taken_apart(commit: &str) -> (String, String) {
+fn split_signature(commit: &str) -> (String, String) {
     let (mut signature, mut rest, mut inside) = (String::new(), String::new(), false);
     let (headers, message) = commit.split_once("\n\n").unwrap();
     for line in headers.lines() {
@@ -204,7 +207,7 @@ fn git_and_ssh_keygen_accept_every_kind_of_key_in_both_formats() {
         for format in [ObjectFormat::Sha1, ObjectFormat::Sha256] {
             let dir = TempDir::new().unwrap();
             let commit = signed(dir.path(), format, &key, &text("signed\n\nwith a body"));
-            judge(dir.path(), &commit, kind.title);
+            assert_verifies(dir.path(), &commit, kind.title);
         }
     }
 }
@@ -237,7 +240,7 @@ fn a_signed_commit_takes_any_name_and_another_author_than_committer() {
         };
         let dir = TempDir::new().unwrap();
         let commit = signed(dir.path(), ObjectFormat::Sha1, &KEY, &text);
-        judge(dir.path(), &commit, name);
+        assert_verifies(dir.path(), &commit, name);
         let format = "--format=%an|%ae|%cn|%ce";
         let log = succeeds(
             "git",
@@ -275,7 +278,7 @@ fn another_key_or_another_text_does_not_verify() {
 }
 
 #[test]
-fn keys_that_a_person_made_are_told_what_is_wrong_with_them() {
+fn unusable_signing_keys_get_specific_errors() {
     let keys = TempDir::new().unwrap();
     let old = kind("", &["-t", "rsa", "-b", "2048", "-m", "PEM"], PASSPHRASE);
     let encrypted = keygen(keys.path(), &kind("", &["-t", "ed25519"], PASSPHRASE));
@@ -297,7 +300,7 @@ fn keys_that_a_person_made_are_told_what_is_wrong_with_them() {
 }
 
 #[test]
-fn the_public_half_is_the_one_that_ssh_keygen_derives() {
+fn the_public_key_matches_ssh_keygen() {
     let keys = TempDir::new().unwrap();
     for kind in KINDS.iter().filter(|kind| kind.passphrase.is_empty()) {
         let key = read(&keygen(keys.path(), kind), "").unwrap();
@@ -308,7 +311,7 @@ fn the_public_half_is_the_one_that_ssh_keygen_derives() {
 }
 
 #[test]
-fn a_key_that_we_made_is_opened_by_ssh_keygen() {
+fn ssh_keygen_reads_a_generated_key() {
     let dir = TempDir::new().unwrap();
     for passphrase in ["", PASSPHRASE] {
         let hidden = Secret::new(passphrase.to_owned());

@@ -1,15 +1,15 @@
-//! Git over SSH, with a real `sshd` and judged by real Git.
+//! Git over SSH against a real `sshd`, verified with `git`.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
     clippy::print_stdout,
-    reason = "a test ends at the first surprise, also in its helpers, and prints what it counts"
+    reason = "a test reports a failure by panicking, and prints what it counts"
 )]
 
 use crate::support;
-use crate::support::ssh::{SshBench, key, secret};
+use crate::support::ssh::{SshFixture, key, secret};
 use crate::support::{
-    Bench, assert_landed, attempt, branch, commit_id, folder, request, tip_of, write,
+    Fixture, assert_landed, attempt, branch, commit_id, folder, request, tip_of, write,
 };
 use model::CommitId;
 use repository::{
@@ -19,7 +19,7 @@ use testkit::{GitServer, SshSetup};
 
 #[test]
 fn commits_land_and_the_next_builds_on_them_over_one_connection() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n"), ("keep.yaml", "keep\n")]);
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n"), ("keep.yaml", "keep\n")]);
     let (mut remote, mut store, tip) = ssh.fetched();
     assert_eq!(tip_of(&remote.prove_push().unwrap(), "main"), tip);
     let mut base = tip;
@@ -30,19 +30,19 @@ fn commits_land_and_the_next_builds_on_them_over_one_connection() {
         store.accept(attempt).unwrap();
         base = commit;
     }
-    let origin = &ssh.bench.origin;
+    let origin = &ssh.fixture.origin;
     assert_eq!(origin.branch("main").as_deref(), Some(base.as_str()));
     assert_eq!(origin.file("main", "a.yaml").unwrap(), "round: 2\n");
     assert_eq!(origin.commits("main").unwrap().len(), 4);
-    ssh.bench.check_objects();
+    ssh.fixture.check_objects();
     let log = ssh.host.log();
     assert_eq!(log.matches("Accepted publickey").count(), 1, "{log}");
     assert!(!log.contains("hung up"), "{log}");
 }
 
 #[test]
-fn what_others_pushed_is_fetched_and_builds_on_what_is_here() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+fn commits_of_others_are_fetched_incrementally() {
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let (mut remote, mut store, first) = ssh.fetched();
     let clone = ssh.host.clone("app").unwrap();
     for round in 0..3 {
@@ -63,17 +63,17 @@ fn what_others_pushed_is_fetched_and_builds_on_what_is_here() {
     );
     let (again, commit) = attempt(&store, Some(&tip), &[write("b.yaml", "b\n")]);
     assert_landed(&remote.push(&request(&again)), &commit);
-    ssh.bench.check_objects();
+    ssh.fixture.check_objects();
 }
 
 #[test]
-fn an_old_protocol_host_sends_one_commit_too() {
-    // The first word about a variable wins, and this one lets none of ours in.
+fn a_protocol_v0_fetch_is_shallow_too() {
+    // The first setting wins, and this one blocks our protocol variable.
     let deaf = SshSetup {
         configuration: "AcceptEnv NOTHING".to_owned(),
         ..SshSetup::default()
     };
-    let ssh = SshBench::with(&[("a.yaml", "a: 1\n")], &deaf);
+    let ssh = SshFixture::with(&[("a.yaml", "a: 1\n")], &deaf);
     ssh.host.before_each_command("unset GIT_PROTOCOL").unwrap();
     let clone = ssh.host.clone("app").unwrap();
     for round in 0..5 {
@@ -82,7 +82,7 @@ fn an_old_protocol_host_sends_one_commit_too() {
     }
     clone.push().unwrap();
     let (mut remote, mut store, tip) = ssh.fetched();
-    let commits = ssh.bench.origin.commits("main").unwrap();
+    let commits = ssh.fixture.origin.commits("main").unwrap();
     assert!(
         !store.has(&commit_id(&commits[1])).unwrap(),
         "all history came"
@@ -93,7 +93,7 @@ fn an_old_protocol_host_sends_one_commit_too() {
     remote.fetch(&mut store, &last, Some(&tip)).unwrap();
     let history = store.history_between(&last, Some(&tip), 9).unwrap();
     assert_eq!(history.commits, [last]);
-    ssh.bench.check_objects();
+    ssh.fixture.check_objects();
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn an_empty_and_a_sha256_repository_take_a_first_commit() {
             ObjectFormat::Sha256 => testkit::ObjectFormat::Sha256,
         };
         let origin = server.create_repository_of("app", kind).unwrap();
-        let ssh = SshBench::of(Bench::with(server, origin), &SshSetup::default());
+        let ssh = SshFixture::of(Fixture::with(server, origin), &SshSetup::default());
         let mut remote = ssh.remote();
         let empty = remote.ls_remote().unwrap();
         assert!(empty.is_empty());
@@ -114,12 +114,12 @@ fn an_empty_and_a_sha256_repository_take_a_first_commit() {
             DefaultBranch::Unborn { .. }
         ));
         assert_eq!(empty.object_format, format);
-        let store = Store::create(&ssh.bench.store_dir(), format).unwrap();
+        let store = Store::create(&ssh.fixture.store_dir(), format).unwrap();
         let (first, commit) = attempt(&store, None, &[write("a.yaml", "a\n")]);
         let mut request = request(&first);
         request.must_be_empty = true;
         assert_landed(&remote.push(&request), &commit);
-        let mut other = ssh.bench.dir_store("second", format);
+        let mut other = ssh.fixture.dir_store("second", format);
         remote.fetch(&mut other, &commit, None).unwrap();
         assert!(
             !other
@@ -128,7 +128,7 @@ fn an_empty_and_a_sha256_repository_take_a_first_commit() {
                 .files
                 .is_empty()
         );
-        ssh.bench
+        ssh.fixture
             .origin
             .git(&["fsck", "--full", "--strict"])
             .unwrap();
@@ -137,7 +137,7 @@ fn an_empty_and_a_sha256_repository_take_a_first_commit() {
 
 #[test]
 fn every_kind_and_form_of_key_opens_a_session() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let kinds = ["ed25519", "ecdsa", "rsa"];
     let keys: Vec<_> = kinds
         .iter()
@@ -199,8 +199,8 @@ fn every_kind_and_form_of_key_opens_a_session() {
 }
 
 #[test]
-fn a_key_that_is_not_known_is_named_and_a_user_comes_from_the_url() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+fn an_unauthorized_key_is_reported_and_the_user_comes_from_the_url() {
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let stranger = ssh.host.generate_key("stranger", "rsa", "").unwrap();
     let with_stranger = Endpoint {
         credential: key(&stranger),
@@ -224,7 +224,7 @@ fn a_key_that_is_not_known_is_named_and_a_user_comes_from_the_url() {
         .unwrap_err()
         .to_string();
     assert!(error.contains("for user nobody-here-"), "{error}");
-    // A key that is let in meanwhile works with the same remote.
+    // The same remote works once the key is authorized.
     let mut remote = ssh.remote_at(&with_stranger);
     assert!(remote.ls_remote().is_err());
     ssh.host.authorize(std::slice::from_ref(&stranger)).unwrap();
@@ -237,7 +237,7 @@ fn an_rsa_key_never_signs_with_sha1() {
         configuration: "PubkeyAcceptedAlgorithms ssh-rsa,ssh-ed25519".to_owned(),
         ..SshSetup::default()
     };
-    let ssh = SshBench::with(&[("a.yaml", "a: 1\n")], &old);
+    let ssh = SshFixture::with(&[("a.yaml", "a: 1\n")], &old);
     let rsa = ssh.host.generate_key("rsa", "rsa", "").unwrap();
     ssh.host.authorize(std::slice::from_ref(&rsa)).unwrap();
     let endpoint = Endpoint {
@@ -246,7 +246,7 @@ fn an_rsa_key_never_signs_with_sha1() {
     };
     let error = ssh.remote_at(&endpoint).ls_remote().unwrap_err();
     assert_eq!(error.retry(), Retry::AfterChange, "{error:?}");
-    // This server says that it knows the newer ways, and then takes the oldest only.
+    // This server advertises SHA-2 signatures but accepts only SHA-1.
     let log = ssh.host.log();
     assert!(
         log.contains("rsa-sha2-512 not in PubkeyAcceptedAlgorithms"),
@@ -257,11 +257,11 @@ fn an_rsa_key_never_signs_with_sha1() {
 
 #[test]
 fn a_connection_that_died_is_replaced_before_anything_is_sent() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let (mut remote, store, tip) = ssh.fetched();
     ssh.host.stop();
     ssh.host.resume().unwrap();
-    // Kills the sessions too, which `stop` lets live.
+    // Unlike `stop`, this also kills open sessions.
     let one_channel = "kill -9 $PPID; exit 1";
     ssh.host.before_each_command(one_channel).unwrap();
     let error = remote.ls_remote().unwrap_err();
@@ -270,12 +270,12 @@ fn a_connection_that_died_is_replaced_before_anything_is_sent() {
     let (next, commit) = attempt(&store, Some(&tip), &[write("b.yaml", "b\n")]);
     assert_landed(&remote.push(&request(&next)), &commit);
     assert_eq!(tip_of(&remote.ls_remote().unwrap(), "main"), commit);
-    ssh.bench.check_objects();
+    ssh.fixture.check_objects();
 }
 
 #[test]
 fn a_new_branch_is_created_once() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let (mut remote, store, tip) = ssh.fetched();
     let (next, commit): (_, CommitId) = attempt(&store, Some(&tip), &[write("b.yaml", "b\n")]);
     let mut create = request(&next);
@@ -283,10 +283,10 @@ fn a_new_branch_is_created_once() {
     create.expected = None;
     create.parent_check = Some((branch("main"), tip));
     assert_landed(&remote.push(&create), &commit);
-    // The same request again finds itself done.
+    // Repeating the request is idempotent.
     assert_landed(&remote.push(&create), &commit);
     assert_eq!(
-        ssh.bench.origin.branch("live").as_deref(),
+        ssh.fixture.origin.branch("live").as_deref(),
         Some(commit.as_str())
     );
 }
@@ -294,7 +294,7 @@ fn a_new_branch_is_created_once() {
 #[test]
 fn ten_branches_push_at_once_without_a_thread_for_each_channel() {
     const BRANCHES: usize = 10;
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let (_, store, tip) = ssh.fetched();
     let threads = || {
         let status = std::fs::read_to_string("/proc/self/status").unwrap();
@@ -333,10 +333,10 @@ fn ten_branches_push_at_once_without_a_thread_for_each_channel() {
         during
     });
     println!("{before} threads before, {during} with {BRANCHES} open connections");
-    // Other tests of this process come and go, each with a few of its own.
+    // Allow for the threads of concurrent tests.
     assert!(during <= before + BRANCHES + 30, "{before} to {during}");
     for (create, commit) in &pushes {
-        let branch = ssh.bench.origin.branch(create.branch.as_str());
+        let branch = ssh.fixture.origin.branch(create.branch.as_str());
         assert_eq!(branch.as_deref(), Some(commit.as_str()));
     }
 }

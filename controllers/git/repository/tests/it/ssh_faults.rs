@@ -1,16 +1,16 @@
-//! Hosts and wires that break, and what becomes of a push over them.
+//! Pushes and fetches over failing SSH hosts and connections.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
     clippy::print_stdout,
-    reason = "a test ends at the first surprise, also in its helpers, and prints its seed"
+    reason = "a test reports a failure by panicking, and prints its seed"
 )]
 
 use crate::support;
 use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use crate::support::ssh::SshBench;
+use crate::support::ssh::SshFixture;
 use crate::support::{assert_landed, attempt, request, text, tip_of, write};
 use model::CommitId;
 use rand::rngs::StdRng;
@@ -22,8 +22,8 @@ fn address(port: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], port))
 }
 
-/// Limits for a wire that falls silent.
-fn hasty(endpoint: Endpoint) -> Endpoint {
+/// Shortens the timeouts for tests of stalled connections.
+fn short_timeouts(endpoint: Endpoint) -> Endpoint {
     Endpoint {
         limits: Limits {
             connect_timeout: Duration::from_secs(2),
@@ -36,12 +36,12 @@ fn hasty(endpoint: Endpoint) -> Endpoint {
 }
 
 #[test]
-fn a_host_that_prints_before_git_does_is_told_so() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+fn shell_output_before_the_git_protocol_is_reported() {
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     for noise in ["echo Welcome to the machine", "printf '\\n'"] {
         ssh.host.before_each_command(noise).unwrap();
-        let tip = support::commit_id(&ssh.bench.origin.branch("main").unwrap());
-        let store = ssh.bench.another_store(&format!("noise {}", noise.len()));
+        let tip = support::commit_id(&ssh.fixture.origin.branch("main").unwrap());
+        let store = ssh.fixture.another_store(&format!("noise {}", noise.len()));
         for error in refusals(&mut ssh.remote(), store, &tip) {
             assert!(
                 matches!(error, RemoteError::Protocol { .. }),
@@ -55,12 +55,12 @@ fn a_host_that_prints_before_git_does_is_told_so() {
         words.contains("\"Welcome\"") && words.contains("profile"),
         "{words}"
     );
-    // What goes to the other stream disturbs nobody.
+    // Output on stderr is harmless.
     ssh.host.before_each_command("echo Welcome >&2").unwrap();
     assert!(ssh.remote().ls_remote().is_ok());
 }
 
-/// Asks in each way that begins a conversation, and returns what each of them fails with.
+/// Returns the error of each operation that opens a session.
 fn refusals(remote: &mut dyn Remote, mut store: Store, tip: &CommitId) -> [RemoteError; 3] {
     [
         remote.ls_remote().unwrap_err(),
@@ -71,7 +71,7 @@ fn refusals(remote: &mut dyn Remote, mut store: Store, tip: &CommitId) -> [Remot
 
 #[test]
 fn a_host_that_refuses_is_quoted() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let missing = Endpoint {
         url: support::endpoint(&ssh.host.url("no-such")).url,
         ..ssh.endpoint()
@@ -103,11 +103,11 @@ fn a_host_that_refuses_is_quoted() {
         matches!(outcome, PushOutcome::Failed(RemoteError::HostSaid { .. })),
         "{outcome:?}"
     );
-    // Some hosts print an empty line first, and frame their words.
+    // Some hosts print an empty line and a banner around the message.
     let framed = "echo; for line in '' ' Deploy Key: 1:bot is not authorized to write.' ''; do \
         echo \"error:$line\" >&2; done; exit 1";
     ssh.host.before_each_command(framed).unwrap();
-    let another = ssh.bench.another_store("framed");
+    let another = ssh.fixture.another_store("framed");
     for error in refusals(&mut ssh.remote(), another, &tip) {
         assert_eq!(
             error.to_string(),
@@ -122,21 +122,24 @@ fn a_host_that_refuses_is_quoted() {
 }
 
 #[test]
-fn a_hook_refuses_in_its_own_words_and_a_large_push_that_is_turned_away_is_told_at_once() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+fn a_hook_rejection_is_quoted_and_an_oversized_push_is_refused() {
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let (mut remote, store, tip) = ssh.fetched();
     let (small, _) = attempt(&store, Some(&tip), &[write("b.yaml", "b\n")]);
     let hook = "#!/bin/sh\necho 'main is protected' >&2\nexit 1\n";
-    ssh.bench.origin.install_hook("pre-receive", hook).unwrap();
+    ssh.fixture
+        .origin
+        .install_hook("pre-receive", hook)
+        .unwrap();
     let outcome = remote.push(&request(&small));
     let PushOutcome::Refused { text } = outcome else {
         panic!("not refused: {outcome:?}");
     };
     assert!(text.contains("main is protected"), "{text}");
-    ssh.bench.origin.remove_hook("pre-receive").unwrap();
+    ssh.fixture.origin.remove_hook("pre-receive").unwrap();
 
-    // The service ends without reading the rest, and its report is the answer.
-    let origin = &ssh.bench.origin;
+    // The service reports and exits without reading the rest of the pack.
+    let origin = &ssh.fixture.origin;
     origin
         .git(&["config", "receive.maxInputSize", "100000"])
         .unwrap();
@@ -155,7 +158,7 @@ fn a_hook_refuses_in_its_own_words_and_a_large_push_that_is_turned_away_is_told_
     origin.git(&["fsck", "--full", "--strict"]).unwrap();
 }
 
-/// Makes a commit with a file that no compression makes smaller.
+/// Creates a commit with an incompressible file.
 fn noise(store: &repository::Store, tip: &CommitId, size: usize) -> (Attempt, CommitId) {
     let mut bytes = vec![0; size];
     StdRng::seed_from_u64(7).fill(&mut bytes[..]);
@@ -170,12 +173,12 @@ fn noise(store: &repository::Store, tip: &CommitId, size: usize) -> (Attempt, Co
 
 #[test]
 fn a_service_that_dies_before_during_and_after_is_never_taken_for_a_success() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let (mut remote, store, tip) = ssh.fetched();
     let (next, commit) = attempt(&store, Some(&tip), &[write("b.yaml", "b\n")]);
-    let folder = ssh.bench.origin.path().display().to_string();
+    let folder = ssh.fixture.origin.path().display().to_string();
     let greeting = ["receive-pack", "--http-backend-info-refs", folder.as_str()];
-    let length = ssh.bench.origin.git(&greeting).unwrap().len();
+    let length = ssh.fixture.origin.git(&greeting).unwrap().len();
     let instead = |command: &str| {
         format!("case $SSH_ORIGINAL_COMMAND in git-receive-pack*) {command}; exit 1;; esac")
     };
@@ -190,7 +193,7 @@ fn a_service_that_dies_before_during_and_after_is_never_taken_for_a_success() {
         let outcome = remote.push(&request(&next));
         match &outcome {
             PushOutcome::Ambiguous { sent, .. } => assert_eq!(*sent, commit),
-            // Its end may be seen before anything is sent.
+            // The exit may be detected before anything is sent.
             PushOutcome::Failed(_) if !moves => {}
             _ => panic!("{outcome:?}"),
         }
@@ -199,22 +202,22 @@ fn a_service_that_dies_before_during_and_after_is_never_taken_for_a_success() {
         assert_eq!(now, if moves { commit.clone() } else { tip.clone() });
     }
     assert_landed(&remote.push(&request(&next)), &commit);
-    assert_eq!(ssh.bench.origin.commits("main").unwrap().len(), 2);
+    assert_eq!(ssh.fixture.origin.commits("main").unwrap().len(), 2);
 }
 
 #[test]
-fn silence_in_each_phase_ends_within_the_limits() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+fn a_stalled_host_times_out_in_each_phase() {
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = mute.local_addr().unwrap().port();
     let error = ssh
-        .remote_at(&hasty(ssh.endpoint_at(port)))
+        .remote_at(&short_timeouts(ssh.endpoint_at(port)))
         .ls_remote()
         .unwrap_err();
     assert!(matches!(error, RemoteError::TimedOut { .. }), "{error:?}");
     drop(mute);
     let error = ssh
-        .remote_at(&hasty(ssh.endpoint_at(port)))
+        .remote_at(&short_timeouts(ssh.endpoint_at(port)))
         .ls_remote()
         .unwrap_err();
     assert!(
@@ -224,7 +227,7 @@ fn silence_in_each_phase_ends_within_the_limits() {
 
     ssh.host.before_each_command("sleep 30").unwrap();
     let error = ssh
-        .remote_at(&hasty(ssh.endpoint()))
+        .remote_at(&short_timeouts(ssh.endpoint()))
         .ls_remote()
         .unwrap_err();
     assert!(matches!(error, RemoteError::TimedOut { .. }), "{error:?}");
@@ -234,8 +237,11 @@ fn silence_in_each_phase_ends_within_the_limits() {
     let (_, store, tip) = ssh.fetched();
     let (next, commit) = attempt(&store, Some(&tip), &[write("b.yaml", "b\n")]);
     let slow = "#!/bin/sh\nsleep 4\n";
-    ssh.bench.origin.install_hook("pre-receive", slow).unwrap();
-    let mut remote = ssh.remote_at(&hasty(ssh.endpoint()));
+    ssh.fixture
+        .origin
+        .install_hook("pre-receive", slow)
+        .unwrap();
+    let mut remote = ssh.remote_at(&short_timeouts(ssh.endpoint()));
     let outcome = remote.push(&request(&next));
     assert!(
         matches!(outcome, PushOutcome::Ambiguous { .. }),
@@ -243,7 +249,7 @@ fn silence_in_each_phase_ends_within_the_limits() {
     );
     // The usual limits wait for it.
     assert_landed(&ssh.remote().push(&request(&next)), &commit);
-    assert_eq!(ssh.bench.origin.commits("main").unwrap().len(), 2);
+    assert_eq!(ssh.fixture.origin.commits("main").unwrap().len(), 2);
 
     // Cancelled while it waits, not before.
     ssh.host
@@ -255,13 +261,13 @@ fn silence_in_each_phase_ends_within_the_limits() {
     let before = sessions();
     let begun = || (sessions() >= before).then_some(());
     testkit::wait::until("the session", testkit::wait::GENEROUS, begun).unwrap();
-    ssh.bench.cancel.cancel();
+    ssh.fixture.cancel.cancel();
     let ended = looking.join().unwrap();
     assert!(matches!(ended, Err(RemoteError::Cancelled)), "{ended:?}");
 }
 
 #[test]
-fn a_wire_that_breaks_anywhere_loses_nothing_and_doubles_nothing() {
+fn a_broken_connection_neither_loses_nor_duplicates_a_commit() {
     let seed = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap()
@@ -269,10 +275,10 @@ fn a_wire_that_breaks_anywhere_loses_nothing_and_doubles_nothing() {
     let seed = std::env::var("SSH_WIRE_SEED").map_or(seed, |seed| seed.parse().unwrap());
     println!("seed: {seed} (SSH_WIRE_SEED repeats it)");
     let mut random = StdRng::seed_from_u64(seed);
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let (_, mut store, tip) = ssh.fetched();
 
-    // How much a whole push carries, each way.
+    // Measure the bytes of a complete push in each direction.
     let whole = Wire::to(address(ssh.host.port()), |_| None).unwrap();
     let (first, mut base) = attempt(&store, Some(&tip), &[write("first.yaml", "1\n")]);
     let mut remote = ssh.remote_at(&ssh.endpoint_at(whole.port()));
@@ -287,14 +293,14 @@ fn a_wire_that_breaks_anywhere_loses_nothing_and_doubles_nothing() {
     for round in 0..24 {
         let way = [Way::ToServer, Way::ToClient][random.random_range(0..2)];
         let how = [Break::Cut, Break::Cut, Break::Cut, Break::Stall][random.random_range(0..4)];
-        // Half of them where the push itself goes, behind the handshake and the login.
+        // Half of the faults hit the push itself, after the handshake and login.
         let most = total[usize::from(way == Way::ToClient)] + 200;
         let least = [0, most * 3 / 5][random.random_range(0..2)];
         let at = random.random_range(least..most);
         let wire = Wire::to(address(ssh.host.port()), move |_| Some((way, at, how))).unwrap();
         let content = format!("round: {round}\n");
         let (next, commit) = attempt(&store, Some(&base), &[write("a.yaml", &content)]);
-        let mut broken = ssh.remote_at(&hasty(ssh.endpoint_at(wire.port())));
+        let mut broken = ssh.remote_at(&short_timeouts(ssh.endpoint_at(wire.port())));
         let outcome = broken.push(&request(&next));
         let what = format!("round {round}: {way:?} at {at}, {how:?}: {outcome:?}");
         let mut whole = ssh.remote();
@@ -321,7 +327,7 @@ fn a_wire_that_breaks_anywhere_loses_nothing_and_doubles_nothing() {
         };
         *outcomes.entry(word).or_default() += 1;
         drop((broken, wire));
-        // The same commit again settles it, whatever happened; a lost session may still hold the lock.
+        // A retry resolves every outcome, but the broken session may still hold the ref lock.
         let settled = || match whole.push(&request(&next)) {
             PushOutcome::Landed { tip } => Some(tip),
             PushOutcome::Transient(_) => None,
@@ -334,7 +340,7 @@ fn a_wire_that_breaks_anywhere_loses_nothing_and_doubles_nothing() {
         base = commit;
         commits += 1;
         assert_eq!(
-            ssh.bench.origin.commits("main").unwrap().len(),
+            ssh.fixture.origin.commits("main").unwrap().len(),
             commits,
             "{what}"
         );
@@ -343,15 +349,15 @@ fn a_wire_that_breaks_anywhere_loses_nothing_and_doubles_nothing() {
     let clone = ssh.host.clone("app").unwrap();
     clone.git(&["fsck", "--full", "--strict"]).unwrap();
     assert_eq!(
-        ssh.bench.origin.file("main", "a.yaml").unwrap(),
+        ssh.fixture.origin.file("main", "a.yaml").unwrap(),
         "round: 23\n"
     );
-    ssh.bench.check_objects();
+    ssh.fixture.check_objects();
 }
 
 #[test]
-fn a_fetch_over_a_broken_wire_leaves_the_store_as_it_was() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+fn an_interrupted_fetch_leaves_the_store_unchanged() {
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let (_, mut store, first) = ssh.fetched();
     let clone = ssh.host.clone("app").unwrap();
     let mut random = StdRng::seed_from_u64(7);
@@ -370,5 +376,5 @@ fn a_fetch_over_a_broken_wire_leaves_the_store_as_it_was() {
         assert!(!store.has(&tip).unwrap(), "{at}");
     }
     ssh.remote().fetch(&mut store, &tip, Some(&first)).unwrap();
-    ssh.bench.check_objects();
+    ssh.fixture.check_objects();
 }

@@ -1,16 +1,16 @@
-//! Which hosts are believed, beside the `ssh` of the machine: the same server, the same lines, two judges.
+//! Host key verification, compared with OpenSSH for the same server and `known_hosts`.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
-    reason = "a test ends at the first surprise, also in its helpers"
+    reason = "a test reports a failure by panicking"
 )]
 
-use crate::support::ssh::{SshBench, known};
+use crate::support::ssh::{SshFixture, known};
 use repository::{Endpoint, HostKeyError, HostKeyTrust, KnownHosts, Remote, RemoteError, Retry};
 use testkit::SshSetup;
 
-/// What comes of an SSH session with these lines: `ok`, or the kind of the refusal.
-fn ours(ssh: &SshBench, host_keys: HostKeyTrust) -> String {
+/// Returns our verdict: `ok`, or the kind of error.
+fn ours(ssh: &SshFixture, host_keys: HostKeyTrust) -> String {
     let endpoint = Endpoint {
         host_keys,
         ..ssh.endpoint()
@@ -28,7 +28,7 @@ fn ours(ssh: &SshBench, host_keys: HostKeyTrust) -> String {
     }
 }
 
-fn real_ssh_agrees(ssh: &SshBench, lines: &str) -> bool {
+fn real_ssh_agrees(ssh: &SshFixture, lines: &str) -> bool {
     let key = ssh.host.client_key();
     match ssh.host.clone_as("app", "Alice", key, lines) {
         Ok(_) => true,
@@ -44,7 +44,7 @@ fn real_ssh_agrees(ssh: &SshBench, lines: &str) -> bool {
     }
 }
 
-/// Whether the two judges must say the same.
+/// The expected verdict of OpenSSH, relative to ours.
 #[derive(Clone, Copy, PartialEq)]
 enum Ssh {
     Agrees,
@@ -52,9 +52,9 @@ enum Ssh {
     Accepts,
 }
 
-fn judge(ssh: &SshBench, cases: &[(String, &str, Ssh)]) {
+fn check_cases(ssh: &SshFixture, cases: &[(String, &str, Ssh)]) {
     for (lines, expected, real) in cases {
-        // A text that is refused as a whole never reaches a host.
+        // An invalid file is rejected before connecting.
         let verdict = match KnownHosts::parse(lines.as_bytes(), "Secret ns/s") {
             Ok(known) => ours(ssh, HostKeyTrust::Known(known)),
             Err(error) => error.to_string(),
@@ -69,8 +69,8 @@ fn judge(ssh: &SshBench, cases: &[(String, &str, Ssh)]) {
 }
 
 #[test]
-fn bare_keys_are_judged_as_openssh_judges_them() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+fn host_key_checks_agree_with_openssh() {
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let other = ssh
         .host
         .generate_key("other", "ed25519", "")
@@ -108,15 +108,15 @@ fn bare_keys_are_judged_as_openssh_judges_them() {
         ),
         (String::new(), "unknown", Ssh::Agrees),
     ];
-    judge(&ssh, &cases);
+    check_cases(&ssh, &cases);
     assert_eq!(ours(&ssh, HostKeyTrust::Nobody), "nothing known");
     assert_eq!(ours(&ssh, HostKeyTrust::Anybody), "ok");
     let hashed = hashed(&line("NAME KEY"));
     assert!(!hashed.contains(&port.to_string()), "{hashed}");
-    judge(&ssh, &[(hashed, "ok", Ssh::Agrees)]);
+    check_cases(&ssh, &[(hashed, "ok", Ssh::Agrees)]);
 }
 
-/// Lets `ssh-keygen` hide the name of a line.
+/// Hashes the host name of a line with `ssh-keygen`.
 fn hashed(line: &str) -> String {
     let folder = tempfile::TempDir::new().unwrap();
     let path = folder.path().join("known_hosts");
@@ -126,39 +126,39 @@ fn hashed(line: &str) -> String {
 }
 
 #[test]
-fn a_kind_of_key_that_is_known_is_asked_for() {
+fn a_known_host_key_algorithm_is_negotiated() {
     let setup = SshSetup {
         host_keys: vec!["ed25519", "rsa", "ecdsa"],
         ..SshSetup::default()
     };
-    let ssh = SshBench::with(&[("a.yaml", "a: 1\n")], &setup);
+    let ssh = SshFixture::with(&[("a.yaml", "a: 1\n")], &setup);
     for key in ssh.host.host_keys() {
         let line = ssh.host.known_hosts_line(key);
-        judge(&ssh, &[(line, "ok", Ssh::Agrees)]);
+        check_cases(&ssh, &[(line, "ok", Ssh::Agrees)]);
     }
-    // A host that lacks the known kind is refused, and told apart from one that changed its key.
+    // A missing key type is reported differently from a changed key.
     let only_rsa = SshSetup {
         host_keys: vec!["rsa"],
         ..SshSetup::default()
     };
-    let rsa = SshBench::with(&[("a.yaml", "a: 1\n")], &only_rsa);
-    judge(&rsa, &[(rsa.host.known_hosts(), "ok", Ssh::Agrees)]);
+    let rsa = SshFixture::with(&[("a.yaml", "a: 1\n")], &only_rsa);
+    check_cases(&rsa, &[(rsa.host.known_hosts(), "ok", Ssh::Agrees)]);
     let ed25519 = rsa.host.known_hosts_line(&ssh.host.host_keys()[0]);
-    judge(&rsa, &[(ed25519, "unknown", Ssh::Agrees)]);
+    check_cases(&rsa, &[(ed25519, "unknown", Ssh::Agrees)]);
 }
 
 /// Starts a server whose host key has a certificate.
-fn certified(names: &str, options: &[&'static str]) -> SshBench {
+fn certified(names: &str, options: &[&'static str]) -> SshFixture {
     let setup = SshSetup {
         certified_for: Some(names.to_owned()),
         certificate_options: options.to_vec(),
         ..SshSetup::default()
     };
-    SshBench::with(&[("a.yaml", "a: 1\n")], &setup)
+    SshFixture::with(&[("a.yaml", "a: 1\n")], &setup)
 }
 
 #[test]
-fn certificates_are_judged_as_openssh_judges_them() {
+fn host_certificate_checks_agree_with_openssh() {
     let ssh = certified("127.0.0.1", &[]);
     let name = format!("[127.0.0.1]:{}", ssh.host.port());
     let (authority, key) = (ssh.host.authority().line(), ssh.host.host_keys()[0].line());
@@ -191,7 +191,7 @@ fn certificates_are_judged_as_openssh_judges_them() {
             "revoked",
             Ssh::Agrees,
         ),
-        // The key under the certificate of a stranger may be known by itself.
+        // A key certified by an unknown authority may still be listed directly.
         (
             format!("@cert-authority * {other}\n{name} {key}"),
             "ok",
@@ -199,7 +199,7 @@ fn certificates_are_judged_as_openssh_judges_them() {
         ),
         (format!("{name} {key}"), "ok", Ssh::Agrees),
     ];
-    judge(&ssh, &cases);
+    check_cases(&ssh, &cases);
 
     for (names, options, problem) in [
         ("git.example.com", &[][..], "it is not for 127.0.0.1"),
@@ -216,9 +216,9 @@ fn certificates_are_judged_as_openssh_judges_them() {
     ] {
         let ssh = certified(names, options);
         let line = format!("@cert-authority * {}", ssh.host.authority().line());
-        judge(&ssh, &[(line, problem, Ssh::Agrees)]);
+        check_cases(&ssh, &[(line, problem, Ssh::Agrees)]);
     }
-    // An old `ssh` takes a certificate without names for every host, and a new one for none.
+    // Old OpenSSH accepts a certificate without principals for any host; new versions reject it.
     let nameless = certified("", &[]);
     let line = format!("@cert-authority * {}", nameless.host.authority().line());
     let verdict = ours(&nameless, known(&line));
@@ -230,14 +230,14 @@ fn certificates_are_judged_as_openssh_judges_them() {
     let line = format!("@cert-authority * {}", for_users.host.authority().line());
     assert_ne!(ours(&for_users, known(&line)), "ok");
     // A server without a certificate, where only an authority is known.
-    let bare = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+    let bare = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let line = format!("@cert-authority * {}", bare.host.authority().line());
-    judge(&bare, &[(line, "unknown", Ssh::Agrees)]);
+    check_cases(&bare, &[(line, "unknown", Ssh::Agrees)]);
 }
 
 #[test]
-fn a_refused_host_never_sees_the_key_and_says_what_to_do() {
-    let ssh = SshBench::seeded(&[("a.yaml", "a: 1\n")]);
+fn an_untrusted_host_gets_no_login_and_the_error_has_a_remedy() {
+    let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);
     let nobody = known(
         "other.example.com ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIN+PTrJ24/dDHonrUE5q5Q5+ZicRd/vOnyU4EppZPRTj",
     );

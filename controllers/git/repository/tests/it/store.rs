@@ -2,7 +2,7 @@
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
-    reason = "a test ends at the first surprise, also in its helpers"
+    reason = "a test reports a failure by panicking"
 )]
 
 use std::fs;
@@ -10,7 +10,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::sync::Arc;
 
 use crate::support::{
-    Bench, assert_landed, attempt, commit_id, content, folder, path, remove, request, text, write,
+    Fixture, assert_landed, attempt, commit_id, content, folder, path, remove, request, text, write,
 };
 use model::{CommitId, Content, Contents, FileEntry, ReadError, Signature};
 use repository::{
@@ -68,8 +68,8 @@ fn equal_inputs_give_equal_commits() {
 
 #[test]
 fn hostile_names_and_nul_make_a_legal_commit() {
-    let bench = Bench::seeded(&[("a.yaml", "a\n")]);
-    let (mut remote, store, tip) = bench.fetched();
+    let fixture = Fixture::seeded(&[("a.yaml", "a\n")]);
+    let (mut remote, store, tip) = fixture.fetched();
     let hostile = CommitText {
         message: "sub\0ject".to_owned(),
         author: Signature {
@@ -81,16 +81,16 @@ fn hostile_names_and_nul_make_a_legal_commit() {
     let mut attempt = Attempt::new(&store, Some(&tip)).unwrap();
     let commit = attempt.commit(&[write("a.yaml", "b\n")], &hostile).unwrap();
     assert_landed(&remote.push(&request(&attempt)), &commit.unwrap());
-    let log = bench
+    let log = fixture
         .origin
         .git(&["log", "-1", "--format=%s|%an|%ae", "main"])
         .unwrap();
     assert_eq!(log, "subject|x 0 +0000committer y|ab");
-    bench.check_objects();
+    fixture.check_objects();
 }
 
 #[test]
-fn edits_that_change_nothing_are_no_commit() {
+fn edits_that_change_nothing_create_no_commit() {
     let (_dir, store, base) = store_with(&[("a.yaml", "a\n"), ("b/c.yaml", "c\n")]);
     let mut attempt = Attempt::new(&store, Some(&base)).unwrap();
     for edits in [
@@ -113,7 +113,7 @@ fn edits_that_change_nothing_are_no_commit() {
 }
 
 #[test]
-fn folders_come_and_go_with_their_files() {
+fn directories_are_created_and_removed_with_their_files() {
     let (_dir, store, base) = store_with(&[("a/b/c.yaml", "c\n"), ("z.yaml", "z\n")]);
     let mut attempt = Attempt::new(&store, Some(&base)).unwrap();
     let move_it = [remove("a/b/c.yaml"), write("a/d/e.yaml", "c\n")];
@@ -159,7 +159,7 @@ fn a_file_and_a_folder_do_not_replace_each_other_silently() {
         EditRefusal::Twice { path: at("n") }
     );
     assert_eq!(attempt.bytes(), 0, "a refused commit leaves nothing");
-    // Said in full, it is no accident.
+    // An explicit removal allows the replacement.
     let swap = [
         remove("a"),
         write("a/b.yaml", "b\n"),
@@ -173,8 +173,8 @@ fn a_file_and_a_folder_do_not_replace_each_other_silently() {
 
 #[test]
 fn links_submodules_and_modes_are_seen_and_kept() {
-    let bench = Bench::seeded(&[("run.sh", "echo 1\n"), ("real/a.yaml", "a\n")]);
-    let clone = bench.server.clone("app").unwrap();
+    let fixture = Fixture::seeded(&[("run.sh", "echo 1\n"), ("real/a.yaml", "a\n")]);
+    let clone = fixture.server.clone("app").unwrap();
     symlink("real", clone.path().join("linked")).unwrap();
     symlink("real/a.yaml", clone.path().join("link.yaml")).unwrap();
     fs::set_permissions(
@@ -199,7 +199,7 @@ fn links_submodules_and_modes_are_seen_and_kept() {
     clone.commit("odd entries").unwrap();
     clone.push().unwrap();
 
-    let (mut remote, mut store, tip) = bench.fetched();
+    let (mut remote, mut store, tip) = fixture.fetched();
     let snapshot = store.snapshot(&tip, &folder(".")).unwrap();
     let entry = |at: &str| snapshot.files.get(&path(at)).unwrap().clone();
     assert_eq!(entry("linked"), FileEntry::Symlink);
@@ -248,13 +248,13 @@ fn links_submodules_and_modes_are_seen_and_kept() {
         .commit(&[write("run.sh", "echo 2\n")], &text("edit"))
         .unwrap();
     assert_landed(&remote.push(&request(&attempt)), &commit.unwrap());
-    let listed = bench.origin.git(&["ls-tree", "-r", "main"]).unwrap();
+    let listed = fixture.origin.git(&["ls-tree", "-r", "main"]).unwrap();
     assert!(
         listed.contains("100755 blob") && listed.contains("160000 commit"),
         "{listed}"
     );
     assert_eq!(listed.matches("120000 blob").count(), 2, "{listed}");
-    bench.check_objects();
+    fixture.check_objects();
 }
 
 #[test]
@@ -296,13 +296,13 @@ fn a_snapshot_shares_what_did_not_change() {
     );
     assert_eq!(content(&two, &third, "apps/gone/c.yaml"), None);
     assert_eq!(third.files.len(), 3);
-    // The attempt is given up; the store still knows the state before.
+    // Dropping the attempt leaves the previous state readable.
     drop(two);
     assert_eq!(store.snapshot(&commit, &apps).unwrap().files, second.files);
 }
 
 #[test]
-fn snapshots_of_several_folders_of_one_commit_are_one_read() {
+fn snapshots_of_one_commit_share_one_read() {
     let files = [
         (".sops.yaml", "creation_rules: []\n"),
         ("apps/a.yaml", "a\n"),
@@ -319,27 +319,27 @@ fn snapshots_of_several_folders_of_one_commit_are_one_read() {
 }
 
 #[test]
-fn what_is_left_out_counts_for_the_folder_that_holds_it() {
-    let bench = Bench::seeded(&[("apps/a.yaml", "a\n"), ("base/b.yaml", "b\n")]);
-    let clone = bench.server.clone("app").unwrap();
+fn skipped_entries_are_counted_per_folder() {
+    let fixture = Fixture::seeded(&[("apps/a.yaml", "a\n"), ("base/b.yaml", "b\n")]);
+    let clone = fixture.server.clone("app").unwrap();
     clone.write("base/back\\slash.yaml", "odd\n").unwrap();
     clone.commit("an odd name").unwrap();
     clone.push().unwrap();
-    let (_, mut store, tip) = bench.fetched();
+    let (_, mut store, tip) = fixture.fetched();
     let mut left_out = |at: &str| store.snapshot(&tip, &folder(at)).unwrap().left_out;
     assert_eq!(["apps", "base", "."].map(&mut left_out), [0, 1, 1]);
 }
 
 #[test]
-fn what_no_path_can_name_is_known_by_its_name() {
-    let bench = Bench::seeded(&[("apps/a.yaml", "a\n")]);
-    let clone = bench.server.clone("app").unwrap();
+fn entries_with_invalid_paths_are_listed_by_escaped_name() {
+    let fixture = Fixture::seeded(&[("apps/a.yaml", "a\n")]);
+    let clone = fixture.server.clone("app").unwrap();
     for name in ["back\\slash.yaml", "tab\there.yaml", "new\nline/x/y.yaml"] {
         clone.write(&format!("apps/{name}"), "odd\n").unwrap();
     }
     clone.commit("odd names").unwrap();
     clone.push().unwrap();
-    let (_, mut store, tip) = bench.fetched();
+    let (_, mut store, tip) = fixture.fetched();
     let snapshot = store.snapshot(&tip, &folder("apps")).unwrap();
     let apps = snapshot.files.folder(&folder("apps")).unwrap();
     let mut names: Vec<String> = apps.unusable.iter().map(|one| one.escaped()).collect();
@@ -389,8 +389,8 @@ fn a_snapshot_built_from_another_equals_one_read_afresh() {
 
 #[test]
 fn a_snapshot_after_each_of_many_edits_equals_one_read_afresh() {
-    let bench = Bench::seeded(&[("f/keep", "0")]);
-    let (mut remote, mut store, mut tip) = bench.fetched();
+    let fixture = Fixture::seeded(&[("f/keep", "0")]);
+    let (mut remote, mut store, mut tip) = fixture.fetched();
     let names = ["a", "a-b", "a.b", "b", "b/x", "b/y", "zz", "zz0", "é"];
     let mut state = 20_261_130_u64;
     let mut next = |below: usize| {
@@ -425,7 +425,7 @@ fn a_snapshot_after_each_of_many_edits_equals_one_read_afresh() {
         assert_eq!(built.tree, afresh.tree, "step {step}");
         tip = commit;
     }
-    bench.check_objects();
+    fixture.check_objects();
 }
 
 #[test]
@@ -453,9 +453,9 @@ fn a_large_flat_folder_costs_a_few_objects() {
     assert_eq!(after.files.changes_since(&before.files).len(), 1_000);
 }
 
-/// A store of a large flat folder in which three edits were accepted, with the last of them.
-fn large_folder_after_edits(bench: &Bench) -> (Store, CommitId) {
-    let (mut remote, mut store, mut tip) = bench.fetched();
+/// Returns a store with three accepted edits of a large folder, and the last commit.
+fn large_folder_after_edits(fixture: &Fixture) -> (Store, CommitId) {
+    let (mut remote, mut store, mut tip) = fixture.fetched();
     for round in 0..3 {
         let edits = [write(&format!("f/{round:04}.yaml"), "new\n")];
         let (attempt, commit) = attempt(&store, Some(&tip), &edits);
@@ -466,19 +466,19 @@ fn large_folder_after_edits(bench: &Bench) -> (Store, CommitId) {
     (store, tip)
 }
 
-fn bench_of_a_large_folder() -> Bench {
+fn large_folder_fixture() -> Fixture {
     let names: Vec<String> = (0..500).map(|n| format!("f/{n:04}.yaml")).collect();
     let files: Vec<_> = names.iter().map(|name| (name.as_str(), "old\n")).collect();
-    Bench::seeded(&files)
+    Fixture::seeded(&files)
 }
 
 #[test]
-fn what_was_accepted_is_written_when_the_store_is_dropped() {
-    let bench = bench_of_a_large_folder();
-    let (mut store, tip) = large_folder_after_edits(&bench);
+fn accepted_commits_are_flushed_when_the_store_is_dropped() {
+    let fixture = large_folder_fixture();
+    let (mut store, tip) = large_folder_after_edits(&fixture);
     let warm = store.snapshot(&tip, &folder("f")).unwrap();
     drop(store);
-    let mut store = Store::open(&bench.store_dir()).unwrap();
+    let mut store = Store::open(&fixture.store_dir()).unwrap();
     assert!(store.has(&tip).unwrap());
     let snapshot = store.snapshot(&tip, &folder("f")).unwrap();
     assert_eq!(snapshot.files, warm.files);
@@ -486,20 +486,20 @@ fn what_was_accepted_is_written_when_the_store_is_dropped() {
         let found = content(&store, &snapshot, at).unwrap();
         assert_eq!(&*found, text.as_bytes(), "{at}");
     }
-    bench.check_objects();
+    fixture.check_objects();
 }
 
 #[test]
-fn what_a_killed_process_did_not_write_is_fetched_and_no_more() {
-    let bench = bench_of_a_large_folder();
-    let (store, tip) = large_folder_after_edits(&bench);
+fn only_unflushed_objects_are_fetched_after_a_kill() {
+    let fixture = large_folder_fixture();
+    let (store, tip) = large_folder_after_edits(&fixture);
     // No destructor runs in a process that is killed.
     std::mem::forget(store);
-    let mut store = Store::open(&bench.store_dir()).unwrap();
+    let mut store = Store::open(&fixture.store_dir()).unwrap();
     assert!(!store.has(&tip).unwrap());
-    bench.remote().fetch(&mut store, &tip, None).unwrap();
+    fixture.remote().fetch(&mut store, &tip, None).unwrap();
     let history = store
-        .history_between(&tip, Some(&first(&bench)), 10)
+        .history_between(&tip, Some(&first(&fixture)), 10)
         .unwrap();
     assert_eq!(
         history.commits.len(),
@@ -507,23 +507,23 @@ fn what_a_killed_process_did_not_write_is_fetched_and_no_more() {
         "what lies between, and not the tip without its history"
     );
     assert_eq!(store.snapshot(&tip, &folder("f")).unwrap().files.len(), 500);
-    bench.check_objects();
+    fixture.check_objects();
 }
 
-fn first(bench: &Bench) -> CommitId {
-    commit_id(bench.origin.commits("main").unwrap().last().unwrap())
+fn first(fixture: &Fixture) -> CommitId {
+    commit_id(fixture.origin.commits("main").unwrap().last().unwrap())
 }
 
 #[test]
-fn a_fetch_builds_on_what_was_accepted() {
-    let bench = bench_of_a_large_folder();
-    let (mut store, tip) = large_folder_after_edits(&bench);
-    let clone = bench.server.clone("app").unwrap();
+fn a_fetch_builds_on_accepted_commits() {
+    let fixture = large_folder_fixture();
+    let (mut store, tip) = large_folder_after_edits(&fixture);
+    let clone = fixture.server.clone("app").unwrap();
     clone.git(&["revert", "--no-edit", "HEAD~1"]).unwrap();
     clone.write("f/0400.yaml", "theirs\n").unwrap();
     let theirs = commit_id(clone.commit("theirs").unwrap().trim());
     clone.push().unwrap();
-    bench
+    fixture
         .remote()
         .fetch(&mut store, &theirs, Some(&tip))
         .unwrap();
@@ -532,13 +532,13 @@ fn a_fetch_builds_on_what_was_accepted() {
         let found = content(&store, &snapshot, at).unwrap();
         assert_eq!(&*found, text.as_bytes(), "{at}");
     }
-    bench.check_objects();
+    fixture.check_objects();
 }
 
 #[test]
-fn a_store_that_is_deleted_or_broken_is_called_damaged_and_can_be_fetched_again() {
-    let bench = Bench::seeded(&[("a.yaml", "a\n")]);
-    let (mut remote, mut store, tip) = bench.fetched();
+fn a_deleted_or_corrupt_store_is_reported_as_damaged_and_can_be_refetched() {
+    let fixture = Fixture::seeded(&[("a.yaml", "a\n")]);
+    let (mut remote, mut store, tip) = fixture.fetched();
     let (late, _) = attempt(&store, Some(&tip), &[write("a.yaml", "b\n")]);
     fs::remove_dir_all(store.dir()).unwrap();
     assert!(store.has(&tip).unwrap_err().is_damage());
@@ -546,24 +546,24 @@ fn a_store_that_is_deleted_or_broken_is_called_damaged_and_can_be_fetched_again(
     assert!(Attempt::new(&store, Some(&tip)).unwrap_err().is_damage());
     assert!(remote.fetch(&mut store, &tip, None).is_err());
     assert!(store.accept(late).unwrap_err().is_damage());
-    assert!(Store::open(&bench.store_dir()).unwrap_err().is_damage());
+    assert!(Store::open(&fixture.store_dir()).unwrap_err().is_damage());
 
-    let mut again = bench.store();
+    let mut again = fixture.store();
     remote.fetch(&mut again, &tip, None).unwrap();
     assert_eq!(again.snapshot(&tip, &folder(".")).unwrap().files.len(), 1);
 }
 
 #[test]
-fn locks_of_a_killed_process_do_not_stop_the_next() {
-    let bench = Bench::seeded(&[("a.yaml", "a\n")]);
-    let store = bench.store();
+fn stale_locks_do_not_block_opening_the_store() {
+    let fixture = Fixture::seeded(&[("a.yaml", "a\n")]);
+    let store = fixture.store();
     fs::create_dir_all(store.dir().join("refs/reverser")).unwrap();
     for lock in ["shallow.lock", "refs/reverser/base.lock"] {
         fs::write(store.dir().join(lock), "").unwrap();
     }
     let mut store = Store::open(store.dir()).unwrap();
-    let tip = commit_id(&bench.origin.branch("main").unwrap());
-    bench.remote().fetch(&mut store, &tip, None).unwrap();
+    let tip = commit_id(&fixture.origin.branch("main").unwrap());
+    fixture.remote().fetch(&mut store, &tip, None).unwrap();
     assert!(store.has(&tip).unwrap());
 }
 
@@ -578,10 +578,10 @@ fn read_again(store: &Store, commit: &CommitId) -> Result<Content, ReadError> {
 }
 
 #[test]
-fn a_content_that_lies_about_its_name_is_not_read() {
+fn a_blob_that_does_not_match_its_id_is_rejected() {
     // Read in place, because the server keeps each object of a small push in a file of its own.
-    let bench = Bench::seeded(&[("a.yaml", "a\n"), ("b.yaml", "bbbb\n")]);
-    let (store, base) = (Store::open(bench.origin.path()).unwrap(), first(&bench));
+    let fixture = Fixture::seeded(&[("a.yaml", "a\n"), ("b.yaml", "bbbb\n")]);
+    let (store, base) = (Store::open(fixture.origin.path()).unwrap(), first(&fixture));
     let unknown = commit_id(&"1".repeat(40));
     assert!(!store.has(&unknown).unwrap());
     assert!(matches!(

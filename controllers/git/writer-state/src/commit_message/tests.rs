@@ -100,7 +100,7 @@ fn window() -> Vec<Delivery> {
     ]
 }
 
-fn wording(live: &str) -> MessageTemplates {
+fn templates_with(live: &str) -> MessageTemplates {
     let sources = Sources {
         live: Some(live.to_owned()),
         ..Sources::default()
@@ -108,8 +108,8 @@ fn wording(live: &str) -> MessageTemplates {
     MessageTemplates::read(&sources).unwrap_or_else(|problems| panic!("{live}: {problems:?}"))
 }
 
-fn word(wording: &MessageTemplates, entries: &[Delivery]) -> Message {
-    wording.live(LiveCommit {
+fn render(messages: &MessageTemplates, entries: &[Delivery]) -> Message {
+    messages.live(LiveCommit {
         author: &alice(),
         target: &name("shop"),
         entries: &entries.iter().collect::<Vec<_>>(),
@@ -144,10 +144,10 @@ chore: reconcile {{.Count}} {{or .Resource \"resources\"}}\
 {{with .ResourceVersion}} (last resourceVersion: {{.}}){{end}}";
 
 #[test]
-fn the_built_in_wording_is_what_its_templates_print() {
+fn default_messages_equal_their_documented_templates() {
     for entries in [window(), window()[..1].to_vec()] {
-        let built_in = word(&MessageTemplates::default(), &entries);
-        assert_eq!(word(&wording(LIVE), &entries), built_in);
+        let built_in = render(&MessageTemplates::default(), &entries);
+        assert_eq!(render(&templates_with(LIVE), &entries), built_in);
     }
     let sources = Sources {
         reconcile: Some(RECONCILE.to_owned()),
@@ -182,7 +182,7 @@ fn the_documented_example_prints_the_documented_text() {
     ];
     let expected = "shop: 2 changes by alice\n\nCREATE ConfigMap team-a/settings of team red\n\
                     UPDATE ConfigMap team-a/prices";
-    assert_eq!(word(&wording(template), &entries).text, expected);
+    assert_eq!(render(&templates_with(template), &entries).text, expected);
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn every_field_and_method_prints_as_documented() {
             "v1v1v1",
         ),
     ] {
-        let message = word(&wording(template), &entries);
+        let message = render(&templates_with(template), &entries);
         assert_eq!(
             (message.text.as_str(), message.fell_back),
             (expected, None),
@@ -240,22 +240,25 @@ fn every_field_and_method_prints_as_documented() {
         ),
     ];
     assert_eq!(
-        word(&wording("of {{.LabelValue \"team\"}}"), &agreed).text,
+        render(&templates_with("of {{.LabelValue \"team\"}}"), &agreed).text,
         "of red"
     );
 }
 
 #[test]
-fn space_around_a_template_does_not_count_and_a_blank_one_is_none() {
-    assert_eq!(word(&wording("\n  x {{.Count}} \n"), &window()).text, "x 3");
+fn templates_are_trimmed_and_a_blank_one_is_unset() {
     assert_eq!(
-        word(&wording(" \n"), &window()),
-        word(&MessageTemplates::default(), &window())
+        render(&templates_with("\n  x {{.Count}} \n"), &window()).text,
+        "x 3"
+    );
+    assert_eq!(
+        render(&templates_with(" \n"), &window()),
+        render(&MessageTemplates::default(), &window())
     );
 }
 
 #[test]
-fn a_template_that_cannot_be_used_is_refused_with_its_name_and_place() {
+fn an_invalid_template_is_rejected_with_its_field_and_position() {
     for (template, said) in [
         (
             "{{html .Author}}",
@@ -321,16 +324,19 @@ fn a_request_template_prints_the_message_of_the_request() {
 }
 
 #[test]
-fn a_template_that_fails_on_a_commit_gives_way_to_the_built_in_wording() {
-    let rare = wording("x{{if gt .Count 4}}{{.Nothing}}{{end}}");
-    assert_eq!(word(&rare, &window()).text, "x");
+fn a_failing_template_falls_back_to_the_default_message() {
+    let rare = templates_with("x{{if gt .Count 4}}{{.Nothing}}{{end}}");
+    assert_eq!(render(&rare, &window()).text, "x");
     let many: Vec<_> = [window(), window()].concat();
-    let message = word(&rare, &many);
-    assert_eq!(message.text, word(&MessageTemplates::default(), &many).text);
+    let message = render(&rare, &many);
+    assert_eq!(
+        message.text,
+        render(&MessageTemplates::default(), &many).text
+    );
     assert!(message.fell_back.unwrap().contains("no field Nothing"));
-    let silent = wording("{{if lt .Count 5}}x{{end}}");
+    let silent = templates_with("{{if lt .Count 5}}x{{end}}");
     assert!(
-        word(&silent, &many)
+        render(&silent, &many)
             .fell_back
             .unwrap()
             .contains("prints nothing")
@@ -338,9 +344,9 @@ fn a_template_that_fails_on_a_commit_gives_way_to_the_built_in_wording() {
 }
 
 #[test]
-fn what_a_value_says_is_printed_and_never_evaluated() {
-    let wording = wording("by {{.Author}}\n# kept");
-    let message = wording.live(LiveCommit {
+fn template_syntax_in_values_is_not_evaluated() {
+    let messages = templates_with("by {{.Author}}\n# kept");
+    let message = messages.live(LiveCommit {
         author: &Author::Actor(model::Identity {
             username: "{{.Nope}} # not a comment".to_owned(),
             display_name: None,
@@ -355,10 +361,10 @@ fn what_a_value_says_is_printed_and_never_evaluated() {
 }
 
 #[test]
-fn nobody_known_is_an_empty_author() {
-    let wording = wording("by <{{.Author}}>");
+fn an_unknown_author_prints_as_empty() {
+    let messages = templates_with("by <{{.Author}}>");
     for author in [Author::Operator, Author::Unresolved] {
-        let message = wording.live(LiveCommit {
+        let message = messages.live(LiveCommit {
             author: &author,
             target: &name("shop"),
             entries: &[&removal("web")],
@@ -371,12 +377,16 @@ fn nobody_known_is_an_empty_author() {
 fn labels_that_are_encrypted_in_a_file_are_not_in_a_message() {
     let labels = json!({"data": "hunter2", "team": "red"});
     let secret = [upsert("db", "Secret", labels, Operation::Update)];
-    let text = word(&wording("{{range .Resources}}{{.Labels}}{{end}}"), &secret).text;
+    let text = render(
+        &templates_with("{{range .Resources}}{{.Labels}}{{end}}"),
+        &secret,
+    )
+    .text;
     assert_eq!(text, "map[team:red]");
 }
 
 #[test]
-fn a_template_ends_whatever_it_is_asked_to_do() {
+fn template_execution_is_bounded() {
     let many: Vec<_> = (0..400).map(|at| removal(&format!("n{at}"))).collect();
     let slow =
         "{{range .Resources}}{{range $.Resources}}{{range $.Resources}}{{end}}{{end}}{{end}}x";
@@ -384,10 +394,10 @@ fn a_template_ends_whatever_it_is_asked_to_do() {
     let labels =
         "{{range .Resources}}{{range $.Resources}}{{with $.Resources}}{{end}}{{end}}{{end}}x";
     for (template, said) in [(slow, "steps"), (long, "longer than"), (labels, "steps")] {
-        let why = word(&wording(template), &many).fell_back.unwrap();
+        let why = render(&templates_with(template), &many).fell_back.unwrap();
         assert!(why.contains(said), "{why}");
     }
-    // Refused before it is used: the examples are enough to see it.
+    // Validation against the examples already rejects it.
     let doubled = format!(
         "{{{{$x := \"aaaaaaaaaa\"}}}}{}x",
         "{{$x = print $x $x}}".repeat(40)
@@ -405,10 +415,10 @@ fn a_template_ends_whatever_it_is_asked_to_do() {
 
 #[test]
 fn settings_of_a_target_read_back_from_a_record() {
-    let wording = wording("x {{.Count}}");
-    let text = serde_json::to_string(&wording).unwrap();
+    let messages = templates_with("x {{.Count}}");
+    let text = serde_json::to_string(&messages).unwrap();
     assert_eq!(
         serde_json::from_str::<MessageTemplates>(&text).unwrap(),
-        wording
+        messages
     );
 }

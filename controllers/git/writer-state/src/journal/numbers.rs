@@ -97,7 +97,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn they_are_a_set_in_as_few_ranges_as_it_has_gaps(
+        fn numbers_behave_as_a_set_with_minimal_ranges(
             one in proptest::collection::vec(0_u64..60, 0..40),
             other in proptest::collection::vec(0_u64..60, 0..40),
         ) {

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waits_double_from_ten_seconds_to_five_minutes() {
+    fn backoff_doubles_from_ten_seconds_to_five_minutes() {
         let settings = crate::state::tests::settings();
         let within = |attempts, about: u64| {
             let wait = wait_after(PublicationErrorKind::Unreachable, attempts, &settings);
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn waits_after_lost_races_are_short() {
+    fn backoff_after_lost_races_is_short() {
         let settings = crate::state::tests::settings();
         for (attempts, about) in [(1, 500), (2, 1_000), (5, 8_000), (6, 10_000), (60, 10_000)] {
             let wait = wait_after(PublicationErrorKind::Contended, attempts, &settings);

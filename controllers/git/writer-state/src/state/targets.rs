@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn other_settings_ask_again_for_what_was_refused() {
+    fn changed_settings_request_a_resync_of_refused_objects() {
         let mut targets = Targets::default();
         targets.configure(config(None));
         let key = config(None).key;

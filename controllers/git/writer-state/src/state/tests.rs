@@ -1,4 +1,4 @@
-//! The machine against a remote that is a few lines of data, under a clock moved by hand.
+//! The state machine against a simulated remote and a manual clock.
 
 mod applies;
 mod checkpoints;
@@ -121,35 +121,35 @@ fn delivery(to: &str, name: &str, version: u64, by: &str) -> BranchMessage {
         recovered: None,
         owner: None,
     };
-    // The world numbers what it accepts.
+    // The simulation assigns the number on acceptance.
     let number = DeliveryNumber::default();
     BranchMessage::Deliver(Box::new(Accepted { number, delivery }))
 }
 
-/// A remote that is a list of commits, and the machine in front of it.
-struct World {
+/// The state machine with a simulated remote, journal and clock.
+struct Simulation {
     state: BranchState,
     now: Now,
-    /// Whether others have all turns at the host.
-    crowded: bool,
+    /// Whether other branches hold all permits of the host.
+    host_busy: bool,
     permit_requested: bool,
     running: Option<CycleRequest>,
     /// Commits on the remote, oldest first, with the write that each came from.
     remote: Vec<RemoteCommit>,
-    /// What a cycle says is kept.
+    /// The retained documents that a cycle reports.
     retained: BTreeSet<ResourceId>,
     stopped: Option<usize>,
     announced: Vec<CommitId>,
     record: Vec<(Now, Event, Vec<Effect>)>,
     /// Accepted changes that are not settled, as a journal keeps them.
     unsettled: BTreeMap<DeliveryNumber, RecoveredDelivery>,
-    /// Accepted changes that were let go.
+    /// Accepted changes that were dropped.
     dropped: Vec<(DropReason, u64)>,
     sent: Vec<Sent>,
     /// Saves that are not settled.
     saves: BTreeMap<DeliveryNumber, crate::save::AcceptedSave>,
     accepted: DeliveryNumber,
-    /// How many machines there were before this one.
+    /// The number of restarts so far.
     kills: u64,
 }
 
@@ -170,7 +170,7 @@ enum End {
     StoreFails,
 }
 
-impl World {
+impl Simulation {
     fn new_state() -> BranchState {
         let identity = BranchIdentity {
             key: GitBranchKey::new(
@@ -187,13 +187,13 @@ impl World {
     }
 
     fn new() -> Self {
-        let mut world = Self {
+        let mut sim = Self {
             state: Self::new_state(),
             now: Now {
                 monotonic: 1_000,
                 wall: 1_700_000_000_000,
             },
-            crowded: false,
+            host_busy: false,
             permit_requested: false,
             running: None,
             remote: Vec::new(),
@@ -208,19 +208,19 @@ impl World {
             accepted: DeliveryNumber::default(),
             kills: 0,
         };
-        world.feed(Event::Deadline);
-        world.send(config("a"));
-        world.send(config("b"));
-        world
+        sim.feed(Event::Deadline);
+        sim.send(config("a"));
+        sim.send(config("b"));
+        sim
     }
 
-    /// A world whose machine has looked at everything and waits.
+    /// Returns an idle simulation after its first cycle.
     fn settled() -> Self {
-        let mut world = Self::new();
-        while world.running.is_some() {
-            world.end_cycle(End::Works);
+        let mut sim = Self::new();
+        while sim.running.is_some() {
+            sim.end_cycle(End::Works);
         }
-        world
+        sim
     }
 
     fn send(&mut self, mut message: BranchMessage) {
@@ -239,7 +239,7 @@ impl World {
         self.feed(Event::Received { arrived, message });
     }
 
-    /// The process is killed, after its push landed or before, and a new one starts with what the journal holds.
+    /// Simulates a kill before or after the push lands, and a restart from the journal.
     fn kill(&mut self, after_the_push: bool) {
         if let Some(request) = self.running.take()
             && after_the_push
@@ -299,23 +299,23 @@ impl World {
                 Effect::Stopped { unpublished } => self.stopped = Some(unpublished),
             }
         }
-        if self.permit_requested && !self.crowded {
+        if self.permit_requested && !self.host_busy {
             self.permit_requested = false;
             self.feed(Event::PermitGranted);
         }
     }
 
-    /// Others have all turns at the host from now on, or none any more.
-    fn crowd(&mut self, crowded: bool) {
-        self.crowded = crowded;
-        if self.permit_requested && !crowded {
+    /// Sets whether other branches hold all permits of the host.
+    fn set_host_busy(&mut self, host_busy: bool) {
+        self.host_busy = host_busy;
+        if self.permit_requested && !host_busy {
             self.permit_requested = false;
             self.feed(Event::PermitGranted);
         }
     }
 
-    /// Lets time pass, serving each deadline on the way.
-    fn pass(&mut self, millis: Millis) {
+    /// Advances the clock, firing each deadline.
+    fn advance(&mut self, millis: Millis) {
         let until = self.now.after(millis);
         loop {
             let due = self
@@ -351,7 +351,7 @@ impl World {
         self.feed(Event::CycleDone(Box::new(outcome)));
     }
 
-    /// Does what a cycle does, with commits that are numbers.
+    /// Simulates a cycle with numbered commits.
     fn outcome(&mut self, request: &CycleRequest, end: End) -> CycleOutcome {
         let mut outcome = CycleOutcome::default();
         if let End::Unreachable = end {
@@ -534,40 +534,40 @@ fn cycle_error(unanswered: Option<Unanswered>) -> CycleError {
 }
 
 #[test]
-fn a_window_closes_after_silence_and_its_write_is_published() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(4_999);
-    world.send(delivery("a", "y", 1, "alice"));
-    world.pass(4_999);
+fn an_idle_window_closes_and_its_write_is_published() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(4_999);
+    sim.send(delivery("a", "y", 1, "alice"));
+    sim.advance(4_999);
     assert!(
-        world.running.is_none(),
+        sim.running.is_none(),
         "the second change restarted the silence"
     );
-    world.pass(2);
-    let request = world.running.clone().unwrap();
+    sim.advance(2);
+    let request = sim.running.clone().unwrap();
     assert!(request.trusted && request.publish && !request.ls_remote);
     assert_eq!(request.drafts.len(), 1);
-    world.end_cycle(End::Works);
-    assert_eq!(world.announced.len(), 1);
-    assert!(world.unsettled.is_empty());
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.announced.len(), 1);
+    assert!(sim.unsettled.is_empty());
     assert_eq!(
-        world.state.view().last_push.unwrap().commit,
-        world.tip().unwrap()
+        sim.state.view().last_push.unwrap().commit,
+        sim.tip().unwrap()
     );
 }
 
 #[test]
-fn what_a_job_refuses_under_settings_that_changed_meanwhile_is_asked_for_again() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(5_001);
-    let draft = world.running.clone().unwrap().drafts[0].id;
+fn a_refusal_under_outdated_settings_requests_a_resync() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(5_001);
+    let draft = sim.running.clone().unwrap().drafts[0].id;
     let BranchMessage::ConfigureTarget(mut changed) = config("a") else {
         unreachable!("a configuration was asked for")
     };
     changed.encryption = Some("for somebody".to_owned());
-    world.send(BranchMessage::ConfigureTarget(changed));
+    sim.send(BranchMessage::ConfigureTarget(changed));
     let id = object("x", 1).id().clone();
     let refusal = model::Refusal {
         code: model::RefusalCode::EncryptionNotConfigured,
@@ -593,200 +593,200 @@ fn what_a_job_refuses_under_settings_that_changed_meanwhile_is_asked_for_again()
         }],
         ..CycleOutcome::default()
     };
-    world.running = None;
-    world.feed(Event::CycleDone(Box::new(outcome)));
-    let view = world.state.view();
+    sim.running = None;
+    sim.feed(Event::CycleDone(Box::new(outcome)));
+    let view = sim.state.view();
     assert_eq!(view.targets[&target("a")].resync_needed, [collection()]);
 }
 
 #[test]
-fn continuous_activity_cannot_hold_a_window_open_beyond_its_longest_time() {
-    let mut world = World::settled();
+fn continuous_activity_closes_a_window_at_its_maximum_duration() {
+    let mut sim = Simulation::settled();
     for version in 0..20 {
-        world.send(delivery("a", "x", version, "alice"));
-        world.pass(4_000);
+        sim.send(delivery("a", "x", version, "alice"));
+        sim.advance(4_000);
     }
     assert!(
-        world.running.is_some(),
+        sim.running.is_some(),
         "80 seconds of changes every 4 seconds"
     );
 }
 
 #[test]
 fn another_author_or_target_closes_the_window_first() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.send(delivery("a", "x", 2, "bob"));
-    let request = world.running.clone().unwrap();
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.send(delivery("a", "x", 2, "bob"));
+    let request = sim.running.clone().unwrap();
     assert_eq!(request.drafts.len(), 1);
-    world.send(delivery("b", "x", 3, "bob"));
-    world.end_cycle(End::Works);
-    assert_eq!(world.running.clone().unwrap().drafts.len(), 1);
+    sim.send(delivery("b", "x", 3, "bob"));
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.running.clone().unwrap().drafts.len(), 1);
 }
 
 #[test]
-fn pushes_keep_their_distance_and_what_waits_is_shown() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(5_000);
-    world.end_cycle(End::Works);
-    world.send(delivery("a", "x", 2, "alice"));
-    world.send(delivery("b", "x", 2, "alice"));
-    let request = world.running.clone().unwrap();
+fn pushes_are_rate_limited_and_pending_writes_are_reported() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(5_000);
+    sim.end_cycle(End::Works);
+    sim.send(delivery("a", "x", 2, "alice"));
+    sim.send(delivery("b", "x", 2, "alice"));
+    let request = sim.running.clone().unwrap();
     assert!(!request.publish, "the cooldown runs");
-    world.end_cycle(End::Works);
-    assert_eq!(world.state.view().pending.len(), 1);
-    world.pass(5_000);
-    assert!(world.running.clone().unwrap().publish);
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.state.view().pending.len(), 1);
+    sim.advance(5_000);
+    assert!(sim.running.clone().unwrap().publish);
 }
 
 #[test]
-fn a_failure_is_waited_out_on_a_growing_schedule_and_loses_nothing() {
-    let mut world = World::new();
-    world.end_cycle(End::Unreachable);
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(6_000);
-    assert!(world.running.is_none(), "a change does not hurry the retry");
+fn failures_are_retried_with_backoff_and_lose_nothing() {
+    let mut sim = Simulation::new();
+    sim.end_cycle(End::Unreachable);
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(6_000);
+    assert!(sim.running.is_none(), "a change does not hurry the retry");
     let Publication::Failing {
         attempts: 1,
         retry_at,
         ..
-    } = world.state.view().publication
+    } = sim.state.view().publication
     else {
-        panic!("{:?}", world.state.view().publication)
+        panic!("{:?}", sim.state.view().publication)
     };
     assert!((9_000..=11_000).contains(&(retry_at - 1_700_000_000_000)));
-    world.pass(6_000);
-    world.end_cycle(End::Unreachable);
-    world.pass(25_000);
-    assert!(!world.running.clone().unwrap().trusted);
-    world.end_cycle(End::Works);
-    assert_eq!(world.announced.len(), 1);
-    assert_eq!(world.state.view().publication, Publication::Healthy);
+    sim.advance(6_000);
+    sim.end_cycle(End::Unreachable);
+    sim.advance(25_000);
+    assert!(!sim.running.clone().unwrap().trusted);
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.announced.len(), 1);
+    assert_eq!(sim.state.view().publication, Publication::Healthy);
 }
 
 #[test]
-fn a_store_that_fails_is_fetched_again_at_once_and_waits_when_that_fails_too() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(6_000);
-    world.end_cycle(End::StoreFails);
-    let again = world.running.clone().unwrap();
+fn a_store_failure_is_retried_at_once_and_then_with_backoff() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(6_000);
+    sim.end_cycle(End::StoreFails);
+    let again = sim.running.clone().unwrap();
     assert!(!again.trusted, "nothing of the old one is believed");
-    world.end_cycle(End::StoreFails);
-    assert!(world.running.is_none(), "the second time it waits");
-    world.pass(25_000);
-    world.end_cycle(End::Works);
-    assert_eq!(world.announced.len(), 1);
+    sim.end_cycle(End::StoreFails);
+    assert!(sim.running.is_none(), "the second time it waits");
+    sim.advance(25_000);
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.announced.len(), 1);
 }
 
 #[test]
-fn a_look_that_failed_is_tried_again_although_nobody_sends_anything() {
-    let mut world = World::new();
-    while world.running.is_some() {
-        world.end_cycle(End::Unreachable);
+fn a_failed_poll_is_retried_without_new_changes() {
+    let mut sim = Simulation::new();
+    while sim.running.is_some() {
+        sim.end_cycle(End::Unreachable);
     }
     for _ in 0..3 {
-        world.pass(330_000);
+        sim.advance(330_000);
         assert!(
-            world.running.clone().unwrap().ls_remote,
+            sim.running.clone().unwrap().ls_remote,
             "the schedule goes on"
         );
-        world.end_cycle(End::Unreachable);
+        sim.end_cycle(End::Unreachable);
     }
-    world.pass(330_000);
-    world.end_cycle(End::Works);
-    assert_eq!(world.state.view().publication, Publication::Healthy);
+    sim.advance(330_000);
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.state.view().publication, Publication::Healthy);
 }
 
 #[test]
 fn a_change_that_arrives_while_stopping_is_published_too() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.feed(Event::ShutDown);
-    world.send(delivery("a", "y", 1, "alice"));
-    world.end_cycle(End::Works);
-    world.end_cycle(End::Works);
-    assert_eq!((world.stopped, world.announced.len()), (Some(0), 2));
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.feed(Event::ShutDown);
+    sim.send(delivery("a", "y", 1, "alice"));
+    sim.end_cycle(End::Works);
+    sim.end_cycle(End::Works);
+    assert_eq!((sim.stopped, sim.announced.len()), (Some(0), 2));
 }
 
 #[test]
 fn a_new_credential_is_tried_at_once() {
-    let mut world = World::new();
-    world.end_cycle(End::Unreachable);
-    assert!(world.running.is_none());
-    world.send(BranchMessage::Refresh);
-    assert!(world.running.is_none());
-    world.send(BranchMessage::CredentialChanged);
-    assert!(world.running.is_some());
+    let mut sim = Simulation::new();
+    sim.end_cycle(End::Unreachable);
+    assert!(sim.running.is_none());
+    sim.send(BranchMessage::Refresh);
+    assert!(sim.running.is_none());
+    sim.send(BranchMessage::CredentialChanged);
+    assert!(sim.running.is_some());
 }
 
 #[test]
-fn intake_pauses_while_the_buffer_is_full_and_opens_when_there_is_room() {
-    let mut world = World::new();
-    world.end_cycle(End::Unreachable);
+fn intake_pauses_while_the_buffer_is_full_and_resumes_afterwards() {
+    let mut sim = Simulation::new();
+    sim.end_cycle(End::Unreachable);
     for version in 0..80 {
-        world.send(delivery("a", &format!("x{version}"), version, "alice"));
+        sim.send(delivery("a", &format!("x{version}"), version, "alice"));
     }
-    assert_eq!(world.state.intake(), IntakeState::Paused);
-    world.pass(12_000);
-    world.end_cycle(End::Works);
-    world.pass(10_000);
-    world.end_cycle(End::Works);
-    assert_eq!(world.state.intake(), IntakeState::Open);
-    assert_eq!(world.state.view().buffered_bytes, 0);
+    assert_eq!(sim.state.intake(), IntakeState::Paused);
+    sim.advance(12_000);
+    sim.end_cycle(End::Works);
+    sim.advance(10_000);
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.state.intake(), IntakeState::Open);
+    assert_eq!(sim.state.view().buffered_bytes, 0);
 }
 
 #[test]
-fn a_push_notice_closes_the_window_and_looks() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.send(BranchMessage::PushNotice);
-    let request = world.running.clone().unwrap();
+fn a_push_notice_closes_the_window_and_polls_the_remote() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.send(BranchMessage::PushNotice);
+    let request = sim.running.clone().unwrap();
     assert!(request.ls_remote);
     assert_eq!(request.drafts.len(), 1);
 }
 
 #[test]
-fn an_idle_branch_is_looked_at_again_after_the_interval() {
-    let mut world = World::settled();
-    world.pass(599_000);
-    assert!(world.running.is_none());
-    world.pass(2_000);
-    assert!(world.running.clone().unwrap().ls_remote);
+fn an_idle_branch_is_polled_after_the_interval() {
+    let mut sim = Simulation::settled();
+    sim.advance(599_000);
+    assert!(sim.running.is_none());
+    sim.advance(2_000);
+    assert!(sim.running.clone().unwrap().ls_remote);
 }
 
 #[test]
-fn a_branch_that_is_given_up_insists_until_its_budget_ends() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.send(BranchMessage::Retire);
-    world.end_cycle(End::Unreachable);
-    assert_eq!(world.stopped, None);
+fn a_retiring_branch_retries_until_its_budget_ends() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.send(BranchMessage::Retire);
+    sim.end_cycle(End::Unreachable);
+    assert_eq!(sim.stopped, None);
     for _ in 0..20 {
-        world.pass(60_000);
-        world.end_cycle(End::Unreachable);
+        sim.advance(60_000);
+        sim.end_cycle(End::Unreachable);
     }
-    assert_eq!(world.stopped, Some(1));
+    assert_eq!(sim.stopped, Some(1));
 }
 
 #[test]
-fn a_cycle_is_asked_for_with_what_is_known_when_its_turn_has_come() {
-    let mut world = World::settled();
-    world.crowd(true);
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(6_000);
-    assert!(world.running.is_none());
+fn a_cycle_request_is_built_when_the_permit_is_granted() {
+    let mut sim = Simulation::settled();
+    sim.set_host_busy(true);
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(6_000);
+    assert!(sim.running.is_none());
     let BranchMessage::ConfigureTarget(mut suspended) = config("a") else {
         unreachable!("a configuration was asked for")
     };
     suspended.suspended = true;
-    world.send(BranchMessage::ConfigureTarget(suspended));
-    world.send(BranchMessage::CredentialChanged);
-    world.send(delivery("b", "y", 2, "bob"));
-    world.pass(6_000);
-    world.crowd(false);
-    let request = world.running.clone().unwrap();
+    sim.send(BranchMessage::ConfigureTarget(suspended));
+    sim.send(BranchMessage::CredentialChanged);
+    sim.send(delivery("b", "y", 2, "bob"));
+    sim.advance(6_000);
+    sim.set_host_busy(false);
+    let request = sim.running.clone().unwrap();
     assert_eq!(request.drafts.len(), 2, "bob's as well");
     assert!(!request.trusted, "the new credential is tried");
     let is_suspended = |key: &str| {
@@ -800,64 +800,64 @@ fn a_cycle_is_asked_for_with_what_is_known_when_its_turn_has_come() {
 }
 
 #[test]
-fn a_long_wait_for_a_turn_is_told_and_what_failed_before_is_told_first() {
-    let mut world = World::settled();
-    world.crowd(true);
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(6_000);
-    let asked = world.now.wall - 1_000;
-    assert_eq!(world.state.view().publication, Publication::Healthy);
-    world.pass(9_000);
+fn a_long_permit_wait_is_reported_unless_a_failure_is() {
+    let mut sim = Simulation::settled();
+    sim.set_host_busy(true);
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(6_000);
+    let asked = sim.now.wall - 1_000;
+    assert_eq!(sim.state.view().publication, Publication::Healthy);
+    sim.advance(9_000);
     let waits = Publication::Waiting { since: asked };
-    assert_eq!(world.state.view().publication, waits);
-    assert_eq!(world.state.next_deadline(), None, "told once");
-    world.crowd(false);
-    assert_eq!(world.state.view().publication, Publication::Healthy);
-    world.end_cycle(End::Unreachable);
-    world.crowd(true);
-    world.pass(60_000);
-    let view = world.state.view();
+    assert_eq!(sim.state.view().publication, waits);
+    assert_eq!(sim.state.next_deadline(), None, "told once");
+    sim.set_host_busy(false);
+    assert_eq!(sim.state.view().publication, Publication::Healthy);
+    sim.end_cycle(End::Unreachable);
+    sim.set_host_busy(true);
+    sim.advance(60_000);
+    let view = sim.state.view();
     assert!(matches!(view.publication, Publication::Failing { .. }));
 }
 
 #[test]
-fn an_idle_branch_stops_without_a_turn_and_a_busy_one_waits_for_it_within_its_budget() {
-    let mut world = World::settled();
-    world.crowd(true);
-    world.send(BranchMessage::Refresh);
-    assert!(world.permit_requested);
-    world.feed(Event::ShutDown);
-    assert_eq!(world.stopped, Some(0));
-    world.crowd(false);
-    assert!(world.running.is_none(), "a turn that comes too late");
+fn an_idle_branch_stops_without_a_permit_and_a_busy_one_waits_within_its_budget() {
+    let mut sim = Simulation::settled();
+    sim.set_host_busy(true);
+    sim.send(BranchMessage::Refresh);
+    assert!(sim.permit_requested);
+    sim.feed(Event::ShutDown);
+    assert_eq!(sim.stopped, Some(0));
+    sim.set_host_busy(false);
+    assert!(sim.running.is_none(), "a turn that comes too late");
 
-    let mut world = World::settled();
-    world.crowd(true);
-    world.send(delivery("a", "x", 1, "alice"));
-    world.feed(Event::ShutDown);
-    world.pass(6_000);
-    assert_eq!(world.stopped, None);
-    world.pass(settings().cycle_budget);
-    assert_eq!(world.stopped, Some(1));
+    let mut sim = Simulation::settled();
+    sim.set_host_busy(true);
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.feed(Event::ShutDown);
+    sim.advance(6_000);
+    assert_eq!(sim.stopped, None);
+    sim.advance(settings().cycle_budget);
+    assert_eq!(sim.stopped, Some(1));
 
-    // A branch that is given up has nobody who comes after it.
-    let mut world = World::settled();
-    world.crowd(true);
-    world.send(delivery("a", "x", 1, "alice"));
-    world.send(BranchMessage::Retire);
-    world.pass(2 * settings().cycle_budget);
-    assert_eq!(world.stopped, None);
-    world.crowd(false);
-    world.end_cycle(End::Works);
-    assert_eq!(world.stopped, Some(0));
-    assert_eq!(world.remote.len(), 1);
+    // A retiring branch has no successor.
+    let mut sim = Simulation::settled();
+    sim.set_host_busy(true);
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.send(BranchMessage::Retire);
+    sim.advance(2 * settings().cycle_budget);
+    assert_eq!(sim.stopped, None);
+    sim.set_host_busy(false);
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.stopped, Some(0));
+    assert_eq!(sim.remote.len(), 1);
 }
 
 #[test]
-fn a_snapshot_closes_the_window_before_it() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.send(BranchMessage::Snapshot(Box::new(Snapshot {
+fn a_snapshot_closes_the_open_window_first() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.send(BranchMessage::Snapshot(Box::new(Snapshot {
         target: target("a"),
         collection: collection(),
         served: Arc::clone(object("x", 1).served()),
@@ -866,28 +866,28 @@ fn a_snapshot_closes_the_window_before_it() {
         resource_version: "2".to_owned(),
         gap: None,
     })));
-    let request = world.running.clone().unwrap();
+    let request = sim.running.clone().unwrap();
     let _first = request
         .drafts
         .iter()
         .find(|draft| matches!(draft.kind, DraftKind::Window { .. }))
         .unwrap();
-    world.end_cycle(End::Works);
-    if world.running.is_some() {
-        world.end_cycle(End::Works);
+    sim.end_cycle(End::Works);
+    if sim.running.is_some() {
+        sim.end_cycle(End::Works);
     }
-    world.pass(6_000);
-    world.end_cycle(End::Works);
-    let view = world.state.view();
+    sim.advance(6_000);
+    sim.end_cycle(End::Works);
+    let view = sim.state.view();
     assert_eq!(
         view.targets[&target("a")].collections[&collection()],
         status_store::CollectionProgress::Published
     );
 }
 
-/// Feeds what was recorded to a fresh machine, through the form in which a record is kept.
+/// Replays the serialized record on a fresh state machine.
 fn replay_gives_the_same_effects(record: &[(Now, Event, Vec<Effect>)]) {
-    let mut fresh = World::new_state();
+    let mut fresh = Simulation::new_state();
     for (now, event, effects) in record {
         let text = serde_json::to_string(event).unwrap();
         let again = fresh.step(*now, serde_json::from_str(&text).unwrap());
@@ -897,16 +897,16 @@ fn replay_gives_the_same_effects(record: &[(Now, Event, Vec<Effect>)]) {
 
 #[test]
 fn a_kept_document_counts_until_its_object_is_back() {
-    let mut world = World::settled();
-    let kept = |world: &World| {
-        let view = world.state.view();
+    let mut sim = Simulation::settled();
+    let kept = |sim: &Simulation| {
+        let view = sim.state.view();
         let retention = view.targets[&target("a")].retention.clone();
         retention.map(|retention| retention.total())
     };
-    assert_eq!(kept(&world), None, "nothing is known before a snapshot");
+    assert_eq!(kept(&sim), None, "nothing is known before a snapshot");
     let ids = ["x", "y"].map(|name| object(name, 1).id().clone());
-    world.retained = ids.into();
-    world.send(BranchMessage::Snapshot(Box::new(Snapshot {
+    sim.retained = ids.into();
+    sim.send(BranchMessage::Snapshot(Box::new(Snapshot {
         target: target("a"),
         collection: collection(),
         served: Arc::clone(object("x", 1).served()),
@@ -915,26 +915,26 @@ fn a_kept_document_counts_until_its_object_is_back() {
         resource_version: "2".to_owned(),
         gap: None,
     })));
-    world.pass(20_000);
-    world.end_cycle(End::Works);
-    assert_eq!(kept(&world), Some(2));
-    world.retained = BTreeSet::new();
-    world.send(delivery("a", "x", 3, "alice"));
-    world.pass(20_000);
-    world.end_cycle(End::Works);
-    assert_eq!(kept(&world), Some(1));
+    sim.advance(20_000);
+    sim.end_cycle(End::Works);
+    assert_eq!(kept(&sim), Some(2));
+    sim.retained = BTreeSet::new();
+    sim.send(delivery("a", "x", 3, "alice"));
+    sim.advance(20_000);
+    sim.end_cycle(End::Works);
+    assert_eq!(kept(&sim), Some(1));
 }
 
 #[test]
-fn a_layout_is_dated_by_its_change_and_not_by_the_last_look() {
-    let mut world = World::settled();
+fn a_layout_is_dated_by_its_last_change_not_the_last_scan() {
+    let mut sim = Simulation::settled();
     let several = Layout::Ambiguous {
         roots: vec![
             FolderPath::new("a/x").unwrap(),
             FolderPath::new("a/y").unwrap(),
         ],
     };
-    let started = world.now.wall;
+    let started = sim.now.wall;
     for (layout, at, known, changed_after) in [
         (Some(Layout::Plain), None, None, None),
         (Some(Layout::Plain), Some("1"), Some("1"), None),
@@ -945,7 +945,7 @@ fn a_layout_is_dated_by_its_change_and_not_by_the_last_look() {
         (None, Some("6"), None, None),
         (Some(Layout::Plain), Some("7"), Some("7"), None),
     ] {
-        world.pass(1_000);
+        sim.advance(1_000);
         let commit = |digit: &str| CommitId::new(digit.repeat(40)).unwrap();
         let scan = FolderScan {
             stale_recipients: None,
@@ -959,27 +959,27 @@ fn a_layout_is_dated_by_its_change_and_not_by_the_last_look() {
             folders: vec![scan],
             ..CycleOutcome::default()
         };
-        world.feed(Event::CycleDone(Box::new(outcome)));
+        sim.feed(Event::CycleDone(Box::new(outcome)));
         let expected = layout.map(|layout| LayoutView {
             layout,
             commit: known.map(commit),
             changed_at: changed_after.map(|after| started + after),
         });
-        assert_eq!(world.state.view().targets[&target("a")].layout, expected);
+        assert_eq!(sim.state.view().targets[&target("a")].layout, expected);
     }
-    // Another folder is another question.
+    // Changing the folder resets the layout.
     let BranchMessage::ConfigureTarget(mut moved) = config("a") else {
         unreachable!("a configuration was asked for")
     };
     moved.folder = FolderPath::new("elsewhere").unwrap();
-    world.send(BranchMessage::ConfigureTarget(moved));
-    assert_eq!(world.state.view().targets[&target("a")].layout, None);
+    sim.send(BranchMessage::ConfigureTarget(moved));
+    assert_eq!(sim.state.view().targets[&target("a")].layout, None);
 }
 
 #[test]
-fn what_no_longer_feeds_a_target_is_forgotten() {
-    let mut world = World::settled();
-    world.send(BranchMessage::Snapshot(Box::new(Snapshot {
+fn a_forgotten_collection_leaves_the_target_view() {
+    let mut sim = Simulation::settled();
+    sim.send(BranchMessage::Snapshot(Box::new(Snapshot {
         target: target("a"),
         collection: collection(),
         served: Arc::clone(object("x", 1).served()),
@@ -988,23 +988,20 @@ fn what_no_longer_feeds_a_target_is_forgotten() {
         resource_version: "2".to_owned(),
         gap: None,
     })));
-    assert_eq!(
-        world.state.view().targets[&target("a")].collections.len(),
-        1
-    );
-    world.send(BranchMessage::ForgetCollection {
+    assert_eq!(sim.state.view().targets[&target("a")].collections.len(), 1);
+    sim.send(BranchMessage::ForgetCollection {
         target: target("a"),
         collection: collection(),
     });
     assert!(
-        world.state.view().targets[&target("a")]
+        sim.state.view().targets[&target("a")]
             .collections
             .is_empty()
     );
 }
 
 #[derive(Debug, Clone)]
-enum Act {
+enum Action {
     Change { target: u8, name: u8, by: u8 },
     Pass(u64),
     End(u8),
@@ -1014,195 +1011,189 @@ enum Act {
     Kill { after_the_push: bool },
 }
 
-fn acts() -> impl Strategy<Value = Vec<Act>> {
+fn actions() -> impl Strategy<Value = Vec<Action>> {
     let act = prop_oneof![
-        6 => (0..2_u8, 0..4_u8, 0..2_u8).prop_map(|(target, name, by)| Act::Change { target, name, by }),
-        4 => (1..20_000_u64).prop_map(Act::Pass),
-        5 => (0..6_u8).prop_map(Act::End),
-        1 => Just(Act::Notice),
-        1 => Just(Act::NewCredential),
-        2 => any::<bool>().prop_map(Act::Crowd),
-        1 => any::<bool>().prop_map(|after_the_push| Act::Kill { after_the_push }),
+        6 => (0..2_u8, 0..4_u8, 0..2_u8).prop_map(|(target, name, by)| Action::Change { target, name, by }),
+        4 => (1..20_000_u64).prop_map(Action::Pass),
+        5 => (0..6_u8).prop_map(Action::End),
+        1 => Just(Action::Notice),
+        1 => Just(Action::NewCredential),
+        2 => any::<bool>().prop_map(Action::Crowd),
+        1 => any::<bool>().prop_map(|after_the_push| Action::Kill { after_the_push }),
     ];
     proptest::collection::vec(act, 1..80)
 }
 
 #[test]
-fn what_an_earlier_writer_left_waits_for_its_target_and_not_for_ever() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.kills += 1;
-    world.state = World::new_state();
-    world.feed(Event::Recovered {
-        deliveries: world.unsettled.values().cloned().collect(),
+fn recovered_writes_wait_a_limited_time_for_their_target() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.kills += 1;
+    sim.state = Simulation::new_state();
+    sim.feed(Event::Recovered {
+        deliveries: sim.unsettled.values().cloned().collect(),
         sent: Vec::new(),
         saves: Vec::new(),
     });
-    world.end_cycle(End::Works);
-    world.pass(3_000_000);
-    assert_eq!(world.unsettled.len(), 1, "its target may come back");
-    assert_eq!(world.state.view().pending[0].objects, 1);
-    world.pass(700_000);
-    assert!(world.unsettled.is_empty());
-    assert_eq!(world.dropped, [(DropReason::TargetMissing, 1)]);
-    world.send(config("a"));
-    world.pass(10_000);
-    world.end_cycle(End::Works);
-    assert_eq!(world.remote, []);
+    sim.end_cycle(End::Works);
+    sim.advance(3_000_000);
+    assert_eq!(sim.unsettled.len(), 1, "its target may come back");
+    assert_eq!(sim.state.view().pending[0].objects, 1);
+    sim.advance(700_000);
+    assert!(sim.unsettled.is_empty());
+    assert_eq!(sim.dropped, [(DropReason::TargetMissing, 1)]);
+    sim.send(config("a"));
+    sim.advance(10_000);
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.remote, []);
 }
 
 #[test]
-fn changes_keep_their_windows_across_a_kill_and_while_pushes_are_in_doubt() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.pass(6_000);
-    world.end_cycle(End::LostUnanswered);
+fn changes_keep_their_windows_across_a_kill_with_unconfirmed_pushes() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(6_000);
+    sim.end_cycle(End::LostUnanswered);
     for version in 2..=7 {
         if version == 5 {
-            world.kill(false);
+            sim.kill(false);
         }
-        world.send(delivery("a", "x", version, "alice"));
-        world.pass(1_000);
-        world.send(delivery("a", "y", version, "alice"));
-        world.pass(6_000);
+        sim.send(delivery("a", "x", version, "alice"));
+        sim.advance(1_000);
+        sim.send(delivery("a", "y", version, "alice"));
+        sim.advance(6_000);
     }
     for _ in 0..4 {
-        world.end_cycle(End::Works);
-        world.pass(20_000);
+        sim.end_cycle(End::Works);
+        sim.advance(20_000);
     }
-    let sizes = world.remote.iter().map(|(_, _, objects)| objects.len());
+    let sizes = sim.remote.iter().map(|(_, _, objects)| objects.len());
     assert_eq!(sizes.collect::<Vec<_>>(), [1, 2, 2, 2, 2, 2, 2]);
 }
 
 #[test]
-fn what_an_earlier_writer_left_stays_out_of_another_folder() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    for kept in world.unsettled.values_mut() {
+fn recovered_writes_are_not_written_to_a_changed_folder() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    for kept in sim.unsettled.values_mut() {
         kept.folder = Some(FolderPath::new("elsewhere").unwrap());
     }
-    world.kill(false);
-    assert!(world.unsettled.is_empty());
-    assert_eq!(world.dropped, [(DropReason::FolderChanged, 1)]);
-    world.pass(20_000);
-    world.end_cycle(End::Works);
-    assert_eq!(world.remote, []);
+    sim.kill(false);
+    assert!(sim.unsettled.is_empty());
+    assert_eq!(sim.dropped, [(DropReason::FolderChanged, 1)]);
+    sim.advance(20_000);
+    sim.end_cycle(End::Works);
+    assert_eq!(sim.remote, []);
 }
 
 #[test]
-fn what_a_watch_hands_over_once_more_after_a_restart_is_not_written_twice() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.send(delivery("a", "x", 2, "bob"));
-    world.kill(false);
+fn a_change_redelivered_after_a_restart_is_not_written_twice() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.send(delivery("a", "x", 2, "bob"));
+    sim.kill(false);
     for version in [1, 2] {
-        world.send(delivery("a", "x", version, "somebody"));
+        sim.send(delivery("a", "x", version, "somebody"));
     }
     for _ in 0..4 {
-        world.pass(20_000);
-        world.end_cycle(End::Works);
+        sim.advance(20_000);
+        sim.end_cycle(End::Works);
     }
-    assert!(world.unsettled.is_empty());
-    assert_eq!(
-        world.remote.len(),
-        2,
-        "alice's and bob's: {:?}",
-        world.remote
-    );
+    assert!(sim.unsettled.is_empty());
+    assert_eq!(sim.remote.len(), 2, "alice's and bob's: {:?}", sim.remote);
 }
 
 #[test]
-fn nothing_is_decided_before_the_fate_of_every_push_is_known() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.send(delivery("a", "x", 2, "bob"));
-    world.pass(6_000);
-    world.kill(true);
-    let request = world.running.clone().unwrap();
+fn nothing_is_planned_until_every_unconfirmed_push_is_resolved() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.send(delivery("a", "x", 2, "bob"));
+    sim.advance(6_000);
+    sim.kill(true);
+    let request = sim.running.clone().unwrap();
     assert_eq!(request.doubtful.len(), 1);
     assert!(request.drafts.is_empty() && request.targets.is_empty());
-    world.send(delivery("a", "x", 3, "carol"));
-    let folders = world.unsettled.values().map(|kept| kept.folder.as_ref());
+    sim.send(delivery("a", "x", 3, "carol"));
+    let folders = sim.unsettled.values().map(|kept| kept.folder.as_ref());
     assert!(
         folders.into_iter().all(|folder| folder.is_some()),
         "each is written down with its folder"
     );
     assert_eq!(
-        world.state.view().pending.len(),
+        sim.state.view().pending.len(),
         2,
         "what is in doubt, and carol's"
     );
-    world.end_cycle(End::Unreachable);
-    world.pass(60_000);
+    sim.end_cycle(End::Unreachable);
+    sim.advance(60_000);
     assert_eq!(
-        world.running.clone().unwrap().doubtful.len(),
+        sim.running.clone().unwrap().doubtful.len(),
         1,
         "asked again"
     );
     for _ in 0..4 {
-        world.end_cycle(End::Works);
-        world.pass(20_000);
+        sim.end_cycle(End::Works);
+        sim.advance(20_000);
     }
-    assert_eq!(world.remote.len(), 3, "{:?}", world.remote);
-    assert!(world.unsettled.is_empty());
+    assert_eq!(sim.remote.len(), 3, "{:?}", sim.remote);
+    assert!(sim.unsettled.is_empty());
 }
 
 proptest! {
-    /// Whatever happens in between, kills included: once the remote answers again, every object's last change is
-    /// there, changes of one object are in order, nothing is there twice, everything is told once, and the journal
-    /// is empty.
+    /// After any failures and kills, once the remote recovers: every object's last change is published, in order and
+    /// once, each is reported once, and the journal is empty.
     #[test]
-    fn no_write_is_lost_or_published_twice_and_order_is_kept(acts in acts()) {
-        let mut world = World::new();
+    fn no_write_is_lost_or_published_twice_and_order_is_kept(actions in actions()) {
+        let mut sim = Simulation::new();
         let mut last: BTreeMap<(String, String), u64> = BTreeMap::new();
         let mut version = 0;
-        for act in acts {
+        for act in actions {
             match act {
-                Act::Change { target, name, by } => {
+                Action::Change { target, name, by } => {
                     version += 1;
                     let target = if target == 0 { "a" } else { "b" };
                     let name = format!("x{name}");
                     let by = if by == 0 { "alice" } else { "bob" };
-                    world.send(delivery(target, &name, version, by));
+                    sim.send(delivery(target, &name, version, by));
                     last.insert((target.to_owned(), name), version);
                 }
-                Act::Pass(millis) => world.pass(millis),
-                Act::End(end) => world.end_cycle(match end {
+                Action::Pass(millis) => sim.advance(millis),
+                Action::End(end) => sim.end_cycle(match end {
                     0 | 1 => End::Works,
                     2 => End::Unreachable,
                     3 => End::LandedUnanswered,
                     4 => End::LostUnanswered,
                     _ => End::BreaksDown,
                 }),
-                Act::Notice => world.send(BranchMessage::PushNotice),
-                Act::NewCredential => world.send(BranchMessage::CredentialChanged),
-                Act::Crowd(crowded) => world.crowd(crowded),
-                Act::Kill { after_the_push } => world.kill(after_the_push),
+                Action::Notice => sim.send(BranchMessage::PushNotice),
+                Action::NewCredential => sim.send(BranchMessage::CredentialChanged),
+                Action::Crowd(host_busy) => sim.set_host_busy(host_busy),
+                Action::Kill { after_the_push } => sim.kill(after_the_push),
             }
         }
-        world.crowd(false);
-        world.end_cycle(End::BreaksDown);
+        sim.set_host_busy(false);
+        sim.end_cycle(End::BreaksDown);
         for _ in 0..40 {
-            world.pass(400_000);
-            world.end_cycle(End::Works);
+            sim.advance(400_000);
+            sim.end_cycle(End::Works);
         }
-        replay_gives_the_same_effects(&world.record);
-        prop_assert!(world.unsettled.is_empty(), "not settled: {:?}", world.unsettled.keys());
-        let ids: Vec<_> = world.remote.iter().map(|(id, ..)| id.clone()).collect();
+        replay_gives_the_same_effects(&sim.record);
+        prop_assert!(sim.unsettled.is_empty(), "not settled: {:?}", sim.unsettled.keys());
+        let ids: Vec<_> = sim.remote.iter().map(|(id, ..)| id.clone()).collect();
         let mut sorted = ids.clone();
         sorted.sort();
         sorted.dedup();
         prop_assert_eq!(&ids, &sorted, "published in order and once");
-        let reported: BTreeSet<_> = world.announced.iter().collect();
-        prop_assert_eq!(reported.len(), world.announced.len(), "told once each");
-        // What a machine published just before it was killed, it could not tell.
-        prop_assert!(reported.len() == ids.len() || world.kills > 0);
-        let view = world.state.view();
+        let reported: BTreeSet<_> = sim.announced.iter().collect();
+        prop_assert_eq!(reported.len(), sim.announced.len(), "told once each");
+        // A publication just before a kill is never reported.
+        prop_assert!(reported.len() == ids.len() || sim.kills > 0);
+        let view = sim.state.view();
         prop_assert!(view.pending.is_empty() && view.window.is_none());
         prop_assert_eq!(view.buffered_bytes, 0);
         let mut seen: BTreeMap<String, u64> = BTreeMap::new();
         let mut highest = 0;
-        for (.., holds) in &world.remote {
+        for (.., holds) in &sim.remote {
             for (id, at) in holds {
                 let at: u64 = at.parse().unwrap();
                 let before = seen.insert(id.clone(), at).unwrap_or_default();

@@ -111,16 +111,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(records in records()) {
+        fn records_round_trip(records in records()) {
             let file = written(&records);
             let reading = read(&file);
             prop_assert_eq!(found(&file), records);
             prop_assert_eq!((reading.damaged, reading.torn), (Vec::new(), 0));
         }
 
-        /// Bytes that are overwritten cost the records that they belong to and no other.
         #[test]
-        fn damage_costs_the_records_that_it_hits(
+        fn corruption_loses_only_the_affected_records(
             records in records(),
             at in any::<prop::sample::Index>(),
             noise in proptest::collection::vec(1_u8.., 1..30),
@@ -142,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_cut_holds_every_record_before_the_cut() {
+    fn a_truncated_file_keeps_every_complete_record() {
         let records: Vec<_> = (0..5_u8).map(|n| vec![n; usize::from(n) * 3 + 1]).collect();
         let file = written(&records);
         let ends: Vec<_> = read(&file)

@@ -1,8 +1,8 @@
-//! What the tests of sealing share: the layout of the product, repeatable randomness, and objects.
+//! Shared fixtures: the product's layout, deterministic randomness and sample objects.
 #![allow(dead_code, reason = "each test file uses a part")]
 
-pub(crate) mod chance;
 pub(crate) mod real;
+pub(crate) mod strategies;
 
 use std::collections::BTreeSet;
 
@@ -30,13 +30,13 @@ impl Layout for ProductLayout {
     }
 }
 
-/// Somebody with a private key, and the means to seal.
-pub(crate) struct Person {
+/// A private key with helpers to encrypt and decrypt.
+pub(crate) struct KeyHolder {
     pub(crate) key: NewIdentity,
     seed: u64,
 }
 
-impl Person {
+impl KeyHolder {
     pub(crate) fn new() -> Self {
         Self {
             key: NewIdentity::generate(),
@@ -52,7 +52,7 @@ impl Person {
         [self.key.recipient()].into()
     }
 
-    /// Lets the sealer work with randomness that no earlier call has seen.
+    /// Runs the encryptor with fresh random bytes.
     pub(crate) fn encrypt<T>(
         &mut self,
         fingerprint_key: Option<&FingerprintKey>,
@@ -84,7 +84,7 @@ impl Person {
         text(encrypted.unwrap())
     }
 
-    /// Changes a text with the private key at hand. None if nothing is to do.
+    /// Updates a document using the private key. Returns `None` if it is unchanged.
     pub(crate) fn change(
         &mut self,
         id: &ResourceId,
@@ -99,7 +99,7 @@ impl Person {
         changed.unwrap().map(text)
     }
 
-    /// Writes a text again without a private key.
+    /// Re-encrypts a document without a private key.
     pub(crate) fn rewrite(
         &mut self,
         id: &ResourceId,
@@ -148,7 +148,7 @@ fn id(type_id: TypeId) -> ResourceId {
     }
 }
 
-/// Every text of a value that is long enough to be found by search.
+/// Returns the strings in a value that are long enough to search for.
 pub(crate) fn plaintexts(value: &Value) -> Vec<String> {
     match value {
         Value::String(text) => text

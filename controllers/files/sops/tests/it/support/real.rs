@@ -1,4 +1,4 @@
-//! A person with the real `sops`.
+//! A wrapper around the `sops` binary.
 #![allow(
     clippy::disallowed_methods,
     reason = "the test runs sops as a person does"
@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use sops::NewIdentity;
 use testkit::{Tool, Tools, Workbench};
 
-/// A folder, the program and a private key.
+/// The binary, a working directory and a private key.
 pub(crate) struct RealSops {
     program: PathBuf,
     bench: Workbench,
@@ -37,7 +37,7 @@ impl RealSops {
         std::fs::read_to_string(self.bench.path(name)).unwrap()
     }
 
-    /// Runs the program and returns what it printed.
+    /// Runs `sops` and returns its output.
     pub(crate) fn run(&self, arguments: &[&str]) -> String {
         let output = self.output(arguments);
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -45,12 +45,12 @@ impl RealSops {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// Says whether the program succeeds.
+    /// Returns whether `sops` succeeds.
     pub(crate) fn succeeds(&self, arguments: &[&str]) -> bool {
         self.output(arguments).status.success()
     }
 
-    /// Opens a file and applies a sed script to its plaintext, as a person does in an editor.
+    /// Edits a file's plaintext, with a sed script as the editor.
     pub(crate) fn edit(&self, name: &str, script: &str) {
         let editor = self.bench.write(
             "editor",
@@ -64,8 +64,7 @@ impl RealSops {
         assert!(output.status.success(), "{said}");
     }
 
-    /// Decrypts a text and reads what comes out. As JSON, because what the tool prints as YAML is not always
-    /// YAML: text that starts with blanks gets a wrong header.
+    /// Decrypts to JSON, because `sops` prints invalid YAML for strings that start with spaces.
     pub(crate) fn decrypt(&self, text: &str) -> Map<String, Value> {
         self.write("decrypt.yaml", text);
         let plain = self.run(&["decrypt", "--output-type", "json", "decrypt.yaml"]);

@@ -1,4 +1,4 @@
-//! What the tests of this crate share: a real Git server, a store, and short ways to say what happens.
+//! Shared fixtures: a real Git server, a store and constructors.
 #![allow(dead_code, reason = "each test file uses a part")]
 
 pub(crate) mod ssh;
@@ -18,8 +18,8 @@ use tempfile::TempDir;
 use testkit::{GitServer, Repository};
 use tokio_util::sync::CancellationToken;
 
-/// A server with one repository `app`, and a place for stores.
-pub(crate) struct Bench {
+/// A server with the repository `app`, and a directory for stores.
+pub(crate) struct Fixture {
     pub(crate) server: GitServer,
     pub(crate) origin: Repository,
     pub(crate) cancel: CancellationToken,
@@ -27,7 +27,7 @@ pub(crate) struct Bench {
     dir: TempDir,
 }
 
-impl Bench {
+impl Fixture {
     /// Starts with an empty repository.
     pub(crate) fn empty() -> Self {
         let server = GitServer::start().unwrap();
@@ -37,13 +37,13 @@ impl Bench {
 
     /// Starts with one commit of these files on `main`.
     pub(crate) fn seeded(files: &[(&str, &str)]) -> Self {
-        let bench = Self::empty();
-        bench.origin.seed(files).unwrap();
-        bench
+        let fixture = Self::empty();
+        fixture.origin.seed(files).unwrap();
+        fixture
     }
 
     pub(crate) fn with(server: GitServer, origin: Repository) -> Self {
-        // Another test of the process may have installed it already, which is as good.
+        // Another test may have installed it already.
         drop(rustls::crypto::ring::default_provider().install_default());
         Self {
             server,
@@ -87,7 +87,7 @@ impl Bench {
         Store::create(&self.dir.path().join(name), ObjectFormat::Sha1).unwrap()
     }
 
-    /// Returns a remote, and a store that has what `main` is at.
+    /// Returns a remote and a store with `main` fetched.
     pub(crate) fn fetched(&self) -> (HttpRemote, Store, CommitId) {
         let mut remote = self.remote();
         let mut store = self.store();

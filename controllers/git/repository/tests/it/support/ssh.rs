@@ -5,15 +5,15 @@ use repository::{
 };
 use testkit::{GitServer, SshKey, SshServer, SshSetup};
 
-use super::{Bench, CommitId, tip_of};
+use super::{CommitId, Fixture, tip_of};
 
-/// A bench whose repository is reached over SSH.
-pub(crate) struct SshBench {
-    pub(crate) bench: Bench,
+/// A fixture whose repository is served over SSH.
+pub(crate) struct SshFixture {
+    pub(crate) fixture: Fixture,
     pub(crate) host: SshServer,
 }
 
-impl SshBench {
+impl SshFixture {
     /// Starts with one commit of these files on `main`.
     pub(crate) fn seeded(files: &[(&str, &str)]) -> Self {
         Self::with(files, &SshSetup::default())
@@ -25,15 +25,15 @@ impl SshBench {
         if !files.is_empty() {
             origin.seed(files).unwrap();
         }
-        Self::of(Bench::with(server, origin), setup)
+        Self::of(Fixture::with(server, origin), setup)
     }
 
-    pub(crate) fn of(bench: Bench, setup: &SshSetup) -> Self {
-        let host = SshServer::with(&bench.server, setup).unwrap();
-        Self { bench, host }
+    pub(crate) fn of(fixture: Fixture, setup: &SshSetup) -> Self {
+        let host = SshServer::with(&fixture.server, setup).unwrap();
+        Self { fixture, host }
     }
 
-    /// Returns the right endpoint, with limits that a broken test does not wait out.
+    /// Returns a valid endpoint with short timeouts.
     pub(crate) fn endpoint(&self) -> Endpoint {
         Endpoint {
             credential: key(self.host.client_key()),
@@ -46,7 +46,7 @@ impl SshBench {
         }
     }
 
-    /// Returns the right endpoint at another port, whose host key is known there too.
+    /// Returns a valid endpoint on another port, with a matching `known_hosts` entry.
     pub(crate) fn endpoint_at(&self, port: u16) -> Endpoint {
         let (here, there) = (self.host.port().to_string(), port.to_string());
         Endpoint {
@@ -61,14 +61,14 @@ impl SshBench {
     }
 
     pub(crate) fn remote_at(&self, endpoint: &Endpoint) -> SshRemote {
-        let runtime = self.bench.runtime.handle().clone();
-        SshRemote::new(endpoint, runtime, self.bench.cancel.clone()).unwrap()
+        let runtime = self.fixture.runtime.handle().clone();
+        SshRemote::new(endpoint, runtime, self.fixture.cancel.clone()).unwrap()
     }
 
-    /// Returns a remote, and a store that has what `main` is at.
+    /// Returns a remote and a store with `main` fetched.
     pub(crate) fn fetched(&self) -> (SshRemote, Store, CommitId) {
         let mut remote = self.remote();
-        let mut store = self.bench.store();
+        let mut store = self.fixture.store();
         let tip = tip_of(&remote.ls_remote().unwrap(), "main");
         remote.fetch(&mut store, &tip, None).unwrap();
         (remote, store, tip)

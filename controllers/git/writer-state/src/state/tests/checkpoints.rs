@@ -1,4 +1,4 @@
-//! What holds a checkpoint back, and what a gap in the watch history reports.
+//! Checkpoint holds, and reports of gaps in the watch history.
 
 use model::{Gap, Recovered};
 
@@ -7,7 +7,7 @@ use super::*;
 
 const GAP: Gap = Gap { from: 1, to: 2 };
 
-impl World {
+impl Simulation {
     fn target_view(&self) -> status_store::TargetView {
         self.state.view().targets[&target("a")].clone()
     }
@@ -53,72 +53,72 @@ impl World {
 
 #[test]
 fn a_deletion_holds_the_checkpoint_until_it_is_pushed() {
-    let mut world = World::settled();
-    world.send(delivery("a", "edited", 1, "alice"));
-    assert_eq!(world.held_at(), None);
-    world.send(removal("x", "alice"));
-    world.pass(5_000);
-    world.end_cycle(End::Unreachable);
-    assert_eq!(world.held_at(), Some(9));
-    world.kill(false);
-    assert_eq!(world.held_at(), Some(9));
-    world.drain();
-    assert_eq!(world.held_at(), None);
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "edited", 1, "alice"));
+    assert_eq!(sim.held_at(), None);
+    sim.send(removal("x", "alice"));
+    sim.advance(5_000);
+    sim.end_cycle(End::Unreachable);
+    assert_eq!(sim.held_at(), Some(9));
+    sim.kill(false);
+    assert_eq!(sim.held_at(), Some(9));
+    sim.drain();
+    assert_eq!(sim.held_at(), None);
 }
 
 #[test]
 fn a_deletion_that_missed_its_target_holds_the_checkpoint_until_the_next_snapshot() {
-    let mut world = World::settled();
-    world.send(BranchMessage::WithdrawTarget(target("a")));
-    world.send(removal("x", "alice"));
-    world.send(config("a"));
-    assert_eq!(world.held_at(), Some(9));
-    world.snapshot(None, &[]);
-    assert_eq!(world.held_at(), None);
+    let mut sim = Simulation::settled();
+    sim.send(BranchMessage::WithdrawTarget(target("a")));
+    sim.send(removal("x", "alice"));
+    sim.send(config("a"));
+    assert_eq!(sim.held_at(), Some(9));
+    sim.snapshot(None, &[]);
+    assert_eq!(sim.held_at(), None);
 }
 
 #[test]
 fn a_recovered_deletion_does_not_replace_one_with_an_author() {
-    let mut world = World::settled();
-    world.send(removal("x", "alice"));
-    world.refuse_all();
+    let mut sim = Simulation::settled();
+    sim.send(removal("x", "alice"));
+    sim.refuse_all();
     let mut repeated = removal("x", "nobody");
     if let BranchMessage::Deliver(accepted) = &mut repeated {
         accepted.delivery.recovered = Some(Recovered { since: None });
     }
-    world.send(repeated);
-    assert_eq!(world.fix_folder(), [("x".to_owned(), author("alice"))]);
+    sim.send(repeated);
+    assert_eq!(sim.fix_folder(), [("x".to_owned(), author("alice"))]);
 }
 
 #[test]
 fn a_gap_reports_the_documents_that_it_left_until_they_are_resolved() {
-    let mut world = World::settled();
-    world.snapshot(None, &["old"]);
-    world.drain();
-    world.snapshot(Some(GAP), &["old", "x", "y"]);
+    let mut sim = Simulation::settled();
+    sim.snapshot(None, &["old"]);
+    sim.drain();
+    sim.snapshot(Some(GAP), &["old", "x", "y"]);
     assert_eq!(
-        world.target_view().gaps[&collection()],
+        sim.target_view().gaps[&collection()],
         GAP,
         "before it is planned"
     );
-    world.drain();
+    sim.drain();
     assert_eq!(
-        (world.unobserved(), world.warnings()),
+        (sim.unobserved(), sim.warnings()),
         (vec!["x".to_owned(), "y".to_owned()], 1)
     );
 
-    world.retained.clear();
-    world.send(delivery("a", "x", 30, "alice"));
-    world.drain();
-    assert_eq!(world.unobserved(), ["y"]);
-    world.send(BranchMessage::AcknowledgeGaps(target("a")));
-    world.snapshot(None, &["old", "y"]);
-    world.drain();
+    sim.retained.clear();
+    sim.send(delivery("a", "x", 30, "alice"));
+    sim.drain();
+    assert_eq!(sim.unobserved(), ["y"]);
+    sim.send(BranchMessage::AcknowledgeGaps(target("a")));
+    sim.snapshot(None, &["old", "y"]);
+    sim.drain();
     assert_eq!(
         (
-            world.target_view().unobserved,
-            world.target_view().gaps.len(),
-            world.warnings()
+            sim.target_view().unobserved,
+            sim.target_view().gaps.len(),
+            sim.warnings()
         ),
         (None, 0, 1)
     );
@@ -126,11 +126,11 @@ fn a_gap_reports_the_documents_that_it_left_until_they_are_resolved() {
 
 #[test]
 fn a_gap_outlasts_a_refused_folder() {
-    let mut world = World::settled();
-    world.snapshot(Some(GAP), &["x"]);
-    world.refuse_all();
-    world.fix_folder();
-    world.snapshot(None, &["x"]);
-    world.drain();
-    assert_eq!(world.unobserved(), ["x"]);
+    let mut sim = Simulation::settled();
+    sim.snapshot(Some(GAP), &["x"]);
+    sim.refuse_all();
+    sim.fix_folder();
+    sim.snapshot(None, &["x"]);
+    sim.drain();
+    assert_eq!(sim.unobserved(), ["x"]);
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 
-impl World {
+impl Simulation {
     fn evict(&mut self, name: &str) {
         self.send(BranchMessage::WithdrawTarget(target(name)));
         self.send(BranchMessage::EvictTarget(target(name)));
@@ -25,20 +25,20 @@ impl World {
 #[test]
 fn a_refused_write_is_dropped_without_waiting_for_the_backoff() {
     for is_evicted_during_the_push in [false, true] {
-        let mut world = World::settled();
-        world.send(delivery("a", "x", 1, "alice"));
-        world.pass(5_000);
+        let mut sim = Simulation::settled();
+        sim.send(delivery("a", "x", 1, "alice"));
+        sim.advance(5_000);
         if is_evicted_during_the_push {
-            world.evict("a");
-            world.refuse_push();
+            sim.evict("a");
+            sim.refuse_push();
         } else {
-            world.refuse_push();
-            world.evict("a");
+            sim.refuse_push();
+            sim.evict("a");
         }
-        world.refuse_push();
-        assert_eq!(world.dropped, [(DropReason::PushRefused, 1)]);
-        assert!(world.unsettled.is_empty() && world.announced.is_empty());
-        let view = world.state.view();
+        sim.refuse_push();
+        assert_eq!(sim.dropped, [(DropReason::PushRefused, 1)]);
+        assert!(sim.unsettled.is_empty() && sim.announced.is_empty());
+        let view = sim.state.view();
         assert_eq!(view.publication, Publication::Healthy);
         assert_eq!(view.pending, []);
     }
@@ -46,21 +46,21 @@ fn a_refused_write_is_dropped_without_waiting_for_the_backoff() {
 
 #[test]
 fn a_write_that_waits_for_the_host_still_lands() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.evict("a");
-    world.end_cycle(End::Unreachable);
-    world.pass(20_000);
-    world.end_cycle(End::Works);
-    assert_eq!((world.remote.len(), world.dropped.len()), (1, 0));
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.evict("a");
+    sim.end_cycle(End::Unreachable);
+    sim.advance(20_000);
+    sim.end_cycle(End::Works);
+    assert_eq!((sim.remote.len(), sim.dropped.len()), (1, 0));
 }
 
 #[test]
 fn a_successor_in_the_same_folder_keeps_its_writes_and_lists_again() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.evict("a");
-    world.send(config("a"));
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.evict("a");
+    sim.send(config("a"));
     let snapshot = Snapshot {
         target: target("a"),
         collection: collection(),
@@ -70,11 +70,11 @@ fn a_successor_in_the_same_folder_keeps_its_writes_and_lists_again() {
         resource_version: "1".to_owned(),
         gap: None,
     };
-    world.send(BranchMessage::Snapshot(Box::new(snapshot)));
-    world.refuse_push();
-    world.refuse_push();
-    assert_eq!(world.dropped, [(DropReason::PushRefused, 1)]);
-    let view = world.state.view();
+    sim.send(BranchMessage::Snapshot(Box::new(snapshot)));
+    sim.refuse_push();
+    sim.refuse_push();
+    assert_eq!(sim.dropped, [(DropReason::PushRefused, 1)]);
+    let view = sim.state.view();
     assert_eq!(view.pending.len(), 1);
     assert_eq!(view.targets[&target("a")].resync_needed, [collection()]);
 }

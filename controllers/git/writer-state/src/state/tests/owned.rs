@@ -8,8 +8,8 @@ fn id(name: &str) -> ResourceId {
     object(name, 1).id().clone()
 }
 
-fn report(world: &mut World, adoption: Adoption) {
-    world.send(BranchMessage::Adoption {
+fn report(sim: &mut Simulation, adoption: Adoption) {
+    sim.send(BranchMessage::Adoption {
         target: target("a"),
         collection: collection(),
         adoption,
@@ -17,9 +17,9 @@ fn report(world: &mut World, adoption: Adoption) {
 }
 
 /// Ends the cycle with a scan of a folder that has these documents. Returns the names in the view.
-fn scan(world: &mut World, documents: &[&str]) -> Vec<String> {
-    let request = world.running.take().unwrap();
-    let mut outcome = world.outcome(&request, End::Works);
+fn scan(sim: &mut Simulation, documents: &[&str]) -> Vec<String> {
+    let request = sim.running.take().unwrap();
+    let mut outcome = sim.outcome(&request, End::Works);
     let mut removed = request.unobserved[&target("a")].clone();
     removed.retain(|id| !documents.contains(&id.name.as_str()));
     outcome.folders.push(FolderScan {
@@ -30,30 +30,30 @@ fn scan(world: &mut World, documents: &[&str]) -> Vec<String> {
         stale_recipients: None,
         removed,
     });
-    world.feed(Event::CycleDone(Box::new(outcome)));
-    let view = world.state.view();
+    sim.feed(Event::CycleDone(Box::new(outcome)));
+    let view = sim.state.view();
     let owned = view.targets[&target("a")].controller_owned.iter();
     owned.map(|id| id.name.to_string()).collect()
 }
 
 #[test]
 fn an_owned_object_is_reported_while_it_has_a_document() {
-    let mut world = World::settled();
-    report(&mut world, Adoption::Listed(["x", "y", "z"].map(id).into()));
-    assert_eq!(scan(&mut world, &["x", "y"]), ["x", "y"]);
-    report(&mut world, Adoption::Released(id("x")));
-    world.send(BranchMessage::Refresh);
-    assert_eq!(scan(&mut world, &["x", "y"]), ["y"]);
-    world.send(BranchMessage::Refresh);
-    assert_eq!(scan(&mut world, &["x"]), [""; 0]);
+    let mut sim = Simulation::settled();
+    report(&mut sim, Adoption::Listed(["x", "y", "z"].map(id).into()));
+    assert_eq!(scan(&mut sim, &["x", "y"]), ["x", "y"]);
+    report(&mut sim, Adoption::Released(id("x")));
+    sim.send(BranchMessage::Refresh);
+    assert_eq!(scan(&mut sim, &["x", "y"]), ["y"]);
+    sim.send(BranchMessage::Refresh);
+    assert_eq!(scan(&mut sim, &["x"]), [""; 0]);
 }
 
 #[test]
 fn an_object_that_is_adopted_before_its_first_commit_is_reported_after_the_push() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    report(&mut world, Adoption::Adopted(id("x")));
-    assert_eq!(scan(&mut world, &[]), [""; 0]);
-    world.pass(5_000);
-    assert_eq!(scan(&mut world, &["x"]), ["x"]);
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    report(&mut sim, Adoption::Adopted(id("x")));
+    assert_eq!(scan(&mut sim, &[]), [""; 0]);
+    sim.advance(5_000);
+    assert_eq!(scan(&mut sim, &["x"]), ["x"]);
 }

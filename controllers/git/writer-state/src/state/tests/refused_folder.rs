@@ -1,4 +1,4 @@
-//! What happens while a folder is refused, and afterwards.
+//! Behaviour while a folder is refused, and after it is fixed.
 
 use super::*;
 use crate::cycle::Replay;
@@ -29,7 +29,7 @@ fn issues() -> Vec<model::Refusal> {
     }]
 }
 
-impl World {
+impl Simulation {
     /// Ends the running cycle with a scan of the folder at this commit. Every draft and pending write is refused.
     fn end_with_scan(&mut self, commit: char, state: FolderState) {
         let request = self.running.take().unwrap();
@@ -63,9 +63,9 @@ impl World {
         })));
     }
 
-    /// Lets everything that waits be refused.
+    /// Refuses all waiting writes.
     pub(super) fn refuse_all(&mut self) {
-        self.pass(5_000);
+        self.advance(5_000);
         while self.running.is_some() {
             self.end_with_scan('1', FolderState::Refused(issues()));
         }
@@ -73,7 +73,7 @@ impl World {
 
     /// Fixes the folder, and returns the objects and authors of the drafts that follow.
     pub(super) fn fix_folder(&mut self) -> Vec<(String, Author)> {
-        self.pass(RECHECK_INTERVAL);
+        self.advance(RECHECK_INTERVAL);
         assert!(self.running.as_ref().unwrap().ls_remote);
         self.end_with_scan('2', FolderState::Accepted);
         let mut found = Vec::new();
@@ -91,41 +91,41 @@ impl World {
 
 #[test]
 fn a_refused_delete_survives_a_restart_and_lands_with_its_author() {
-    let mut world = World::settled();
-    world.send(delivery("a", "edited", 1, "alice"));
-    world.send(removal("x", "alice"));
-    world.send(removal("y", "bob"));
-    world.refuse_all();
-    assert_eq!(world.unsettled.len(), 2, "a snapshot restores the edit");
-    assert_eq!(world.state.view().targets[&target("a")].pending_objects, 2);
-    world.kill(false);
-    world.refuse_all();
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "edited", 1, "alice"));
+    sim.send(removal("x", "alice"));
+    sim.send(removal("y", "bob"));
+    sim.refuse_all();
+    assert_eq!(sim.unsettled.len(), 2, "a snapshot restores the edit");
+    assert_eq!(sim.state.view().targets[&target("a")].pending_objects, 2);
+    sim.kill(false);
+    sim.refuse_all();
     let expected = [("x", "alice"), ("y", "bob")].map(|(name, by)| (name.to_owned(), author(by)));
-    assert_eq!(world.fix_folder(), expected);
-    world.end_cycle(End::Works);
-    assert!(world.unsettled.is_empty());
+    assert_eq!(sim.fix_folder(), expected);
+    sim.end_cycle(End::Works);
+    assert!(sim.unsettled.is_empty());
 }
 
 #[test]
 fn a_committed_delete_is_kept_when_a_newer_tip_refuses_the_folder() {
-    let mut world = World::settled();
-    world.send(removal("x", "alice"));
-    world.pass(5_000);
-    world.end_cycle(End::LostUnanswered);
-    world.pass(11_000);
-    world.refuse_all();
-    assert_eq!(world.fix_folder(), [("x".to_owned(), author("alice"))]);
+    let mut sim = Simulation::settled();
+    sim.send(removal("x", "alice"));
+    sim.advance(5_000);
+    sim.end_cycle(End::LostUnanswered);
+    sim.advance(11_000);
+    sim.refuse_all();
+    assert_eq!(sim.fix_folder(), [("x".to_owned(), author("alice"))]);
 }
 
 #[test]
 fn a_refused_delete_is_cancelled_when_its_object_is_back_or_its_target_leaves() {
-    let mut world = World::settled();
+    let mut sim = Simulation::settled();
     for name in ["recreated", "listed", "gone"] {
-        world.send(removal(name, "alice"));
+        sim.send(removal(name, "alice"));
     }
-    world.refuse_all();
-    world.send(delivery("a", "recreated", 2, "bob"));
-    world.send(BranchMessage::Snapshot(Box::new(Snapshot {
+    sim.refuse_all();
+    sim.send(delivery("a", "recreated", 2, "bob"));
+    sim.send(BranchMessage::Snapshot(Box::new(Snapshot {
         target: target("a"),
         collection: collection(),
         served: Arc::clone(object("listed", 2).served()),
@@ -134,22 +134,22 @@ fn a_refused_delete_is_cancelled_when_its_object_is_back_or_its_target_leaves() 
         resource_version: "10".to_owned(),
         gap: None,
     })));
-    world.refuse_all();
-    assert_eq!(world.unsettled.len(), 1);
-    world.send(BranchMessage::WithdrawTarget(target("a")));
-    assert!(world.unsettled.is_empty());
-    assert_eq!(world.dropped, [(DropReason::TargetGone, 1)]);
+    sim.refuse_all();
+    assert_eq!(sim.unsettled.len(), 1);
+    sim.send(BranchMessage::WithdrawTarget(target("a")));
+    assert!(sim.unsettled.is_empty());
+    assert_eq!(sim.dropped, [(DropReason::TargetGone, 1)]);
 }
 
 #[test]
-fn a_scan_of_the_same_commit_does_not_clear_what_only_a_write_runs_into() {
-    let mut world = World::settled();
-    world.send(removal("x", "alice"));
-    world.pass(5_000);
-    world.end_with_scan('1', FolderState::Accepted);
-    world.pass(RECHECK_INTERVAL);
-    world.end_with_scan('1', FolderState::Accepted);
-    let folder = world.state.view().targets[&target("a")].folder.clone();
+fn rescanning_the_same_commit_does_not_clear_a_refusal_found_by_a_write() {
+    let mut sim = Simulation::settled();
+    sim.send(removal("x", "alice"));
+    sim.advance(5_000);
+    sim.end_with_scan('1', FolderState::Accepted);
+    sim.advance(RECHECK_INTERVAL);
+    sim.end_with_scan('1', FolderState::Accepted);
+    let folder = sim.state.view().targets[&target("a")].folder.clone();
     assert_eq!(folder, FolderState::Refused(issues()));
-    assert_eq!(world.fix_folder().len(), 1);
+    assert_eq!(sim.fix_folder().len(), 1);
 }

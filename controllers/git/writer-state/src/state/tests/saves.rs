@@ -29,7 +29,7 @@ fn empty_save(uid: &str, by: &str) -> Save {
     }
 }
 
-impl World {
+impl Simulation {
     fn save(&mut self, save: Save) {
         self.accepted = self.accepted.next();
         let accepted = AcceptedSave {
@@ -67,7 +67,7 @@ impl World {
             while self.running.is_some() {
                 self.end_cycle(End::Works);
             }
-            self.pass(1_000);
+            self.advance(1_000);
         }
     }
 
@@ -78,41 +78,38 @@ impl World {
 
 #[test]
 fn a_save_replaces_the_timers_and_a_push_notice_does_not_close_its_window() {
-    let mut world = World::settled();
+    let mut sim = Simulation::settled();
     let mut rolling = save("s", "alice");
     rolling.window.idle_timeout = Some(8_000);
     rolling.window.max_duration = 20_000;
-    world.save(rolling);
-    world.pass(4_000);
-    assert_eq!(world.status("s"), SaveStatus::WaitingForWindow);
+    sim.save(rolling);
+    sim.advance(4_000);
+    assert_eq!(sim.status("s"), SaveStatus::WaitingForWindow);
     for name in ["x", "y", "z"] {
-        world.send(delivery("a", name, 1, "alice"));
-        world.send(BranchMessage::PushNotice);
-        world.end_cycle(End::Works);
-        world.pass(6_666);
-        assert_eq!(world.status("s"), SaveStatus::CollectingWindow);
+        sim.send(delivery("a", name, 1, "alice"));
+        sim.send(BranchMessage::PushNotice);
+        sim.end_cycle(End::Works);
+        sim.advance(6_666);
+        assert_eq!(sim.status("s"), SaveStatus::CollectingWindow);
     }
-    world.pass(2);
-    assert_eq!(
-        world.status("s"),
-        SaveStatus::WaitingForPush { cause: None }
-    );
-    world.end_cycle(End::Unreachable);
+    sim.advance(2);
+    assert_eq!(sim.status("s"), SaveStatus::WaitingForPush { cause: None });
+    sim.end_cycle(End::Unreachable);
     let cause = Some("no answer".to_owned());
-    assert_eq!(world.status("s"), SaveStatus::WaitingForPush { cause });
-    world.drain();
-    assert_eq!(world.result("s"), (SaveResult::Committed, Some(0)));
-    assert_eq!(world.objects_per_commit(), [3]);
-    assert_eq!(world.saves.len(), 1, "kept until the outcome is reported");
-    world.send(BranchMessage::ForgetSave(Uid::new("s").unwrap()));
-    assert!(world.saves.is_empty() && world.state.save_statuses().is_empty());
+    assert_eq!(sim.status("s"), SaveStatus::WaitingForPush { cause });
+    sim.drain();
+    assert_eq!(sim.result("s"), (SaveResult::Committed, Some(0)));
+    assert_eq!(sim.objects_per_commit(), [3]);
+    assert_eq!(sim.saves.len(), 1, "kept until the outcome is reported");
+    sim.send(BranchMessage::ForgetSave(Uid::new("s").unwrap()));
+    assert!(sim.saves.is_empty() && sim.state.save_statuses().is_empty());
 }
 
 #[test]
 fn zero_timers_attach_to_an_open_window_and_close_it_at_once() {
     for (idle_timeout, max_duration) in [(None, 0), (Some(0), 2_000)] {
-        let mut world = World::settled();
-        world.send(delivery("a", "x", 1, "alice"));
+        let mut sim = Simulation::settled();
+        sim.send(delivery("a", "x", 1, "alice"));
         let mut at_once = save("s", "alice");
         at_once.window = SaveWindow {
             next: false,
@@ -120,27 +117,27 @@ fn zero_timers_attach_to_an_open_window_and_close_it_at_once() {
             idle_timeout,
             max_duration,
         };
-        world.save(at_once);
-        world.end_cycle(End::Works);
-        assert_eq!(world.result("s"), (SaveResult::Committed, Some(0)));
+        sim.save(at_once);
+        sim.end_cycle(End::Works);
+        assert_eq!(sim.result("s"), (SaveResult::Committed, Some(0)));
     }
 }
 
 #[test]
 fn a_save_takes_neither_a_late_window_nor_that_of_another_author_or_target() {
-    let mut world = World::settled();
-    world.save(save("late", "alice"));
-    world.send(delivery("b", "x", 1, "alice"));
-    world.pass(5_000);
-    assert_eq!(world.result("late"), (SaveResult::NoWindow, None));
-    world.send(delivery("a", "x", 1, "alice"));
-    world.save(empty_save("other", "bob"));
-    world.drain();
-    assert_eq!(world.result("other"), (SaveResult::WindowMismatch, None));
-    world.save(empty_save("empty", "bob"));
-    world.drain();
-    assert_eq!(world.result("empty"), (SaveResult::NoWindow, Some(2)));
-    assert_eq!(world.objects_per_commit(), [1, 1, 0]);
+    let mut sim = Simulation::settled();
+    sim.save(save("late", "alice"));
+    sim.send(delivery("b", "x", 1, "alice"));
+    sim.advance(5_000);
+    assert_eq!(sim.result("late"), (SaveResult::NoWindow, None));
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.save(empty_save("other", "bob"));
+    sim.drain();
+    assert_eq!(sim.result("other"), (SaveResult::WindowMismatch, None));
+    sim.save(empty_save("empty", "bob"));
+    sim.drain();
+    assert_eq!(sim.result("empty"), (SaveResult::NoWindow, Some(2)));
+    assert_eq!(sim.objects_per_commit(), [1, 1, 0]);
 }
 
 #[test]
@@ -150,34 +147,34 @@ fn a_second_save_is_refused_unless_it_asks_for_the_window_after_a_collecting_one
         next.window.next = true;
         next
     };
-    let mut world = World::settled();
-    world.save(save("first", "alice"));
-    world.save(next("while-waiting"));
-    world.send(delivery("a", "x", 1, "alice"));
-    world.save(save("while-collecting", "alice"));
-    world.save(next("next"));
-    world.send(delivery("a", "y", 1, "alice"));
+    let mut sim = Simulation::settled();
+    sim.save(save("first", "alice"));
+    sim.save(next("while-waiting"));
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.save(save("while-collecting", "alice"));
+    sim.save(next("next"));
+    sim.send(delivery("a", "y", 1, "alice"));
     // Sent again, it closes nothing.
-    world.save(next("next"));
-    world.send(delivery("a", "z", 1, "alice"));
-    world.drain();
+    sim.save(next("next"));
+    sim.send(delivery("a", "z", 1, "alice"));
+    sim.drain();
     for refused in ["while-waiting", "while-collecting"] {
-        assert_eq!(world.result(refused), (SaveResult::SaveInProgress, None));
+        assert_eq!(sim.result(refused), (SaveResult::SaveInProgress, None));
     }
-    assert_eq!(world.result("first"), (SaveResult::Committed, Some(0)));
-    assert_eq!(world.result("next"), (SaveResult::Committed, Some(1)));
-    assert_eq!(world.objects_per_commit(), [1, 2]);
+    assert_eq!(sim.result("first"), (SaveResult::Committed, Some(0)));
+    assert_eq!(sim.result("next"), (SaveResult::Committed, Some(1)));
+    assert_eq!(sim.objects_per_commit(), [1, 2]);
 }
 
 #[test]
 fn a_window_that_matches_an_unpushed_commit_is_present_only_once_that_is_pushed() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "bob"));
-    world.send(delivery("a", "x", 2, "alice"));
-    world.end_cycle(End::LostUnanswered);
-    world.save(save("s", "alice"));
-    world.pass(20_000);
-    let request = world.running.take().unwrap();
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "bob"));
+    sim.send(delivery("a", "x", 2, "alice"));
+    sim.end_cycle(End::LostUnanswered);
+    sim.save(save("s", "alice"));
+    sim.advance(20_000);
+    let request = sim.running.take().unwrap();
     let unchanged = DraftOutcome {
         id: request.saves[0].write,
         result: DraftResult::Classified(Box::new(Verdict {
@@ -189,27 +186,24 @@ fn a_window_that_matches_an_unpushed_commit_is_present_only_once_that_is_pushed(
             tally: Tally::default(),
         })),
     };
-    world.feed(Event::CycleDone(Box::new(CycleOutcome {
+    sim.feed(Event::CycleDone(Box::new(CycleOutcome {
         drafts: vec![unchanged],
         cycle_error: Some(cycle_error(None)),
         ..CycleOutcome::default()
     })));
-    assert!(matches!(
-        world.status("s"),
-        SaveStatus::WaitingForPush { .. }
-    ));
-    world.drain();
-    assert_eq!(world.result("s"), (SaveResult::AlreadyPresent, None));
+    assert!(matches!(sim.status("s"), SaveStatus::WaitingForPush { .. }));
+    sim.drain();
+    assert_eq!(sim.result("s"), (SaveResult::AlreadyPresent, None));
 }
 
 #[test]
 fn a_save_of_an_object_that_is_left_out_fails_with_the_reason() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.save(save("s", "alice"));
-    world.pass(20_000);
-    let request = world.running.take().unwrap();
-    let mut outcome = world.outcome(
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.save(save("s", "alice"));
+    sim.advance(20_000);
+    let request = sim.running.take().unwrap();
+    let mut outcome = sim.outcome(
         &CycleRequest {
             publish: false,
             ..request
@@ -223,33 +217,33 @@ fn a_save_of_an_object_that_is_left_out_fails_with_the_reason() {
             "it may come from a chart".to_owned(),
         ));
     }
-    world.feed(Event::CycleDone(Box::new(outcome)));
+    sim.feed(Event::CycleDone(Box::new(outcome)));
     let failure = "configmaps team-a/x was not written: it may come from a chart".to_owned();
-    assert_eq!(world.result("s"), (SaveResult::Failed(failure), None));
+    assert_eq!(sim.result("s"), (SaveResult::Failed(failure), None));
 }
 
 #[test]
-fn a_save_fails_on_a_suspended_target_and_on_a_branch_that_is_given_up() {
-    let mut world = World::settled();
+fn a_save_fails_on_a_suspended_target_and_on_a_released_branch() {
+    let mut sim = Simulation::settled();
     let BranchMessage::ConfigureTarget(mut suspended) = config("a") else {
         unreachable!("a configuration was asked for")
     };
     suspended.suspended = true;
-    world.send(BranchMessage::ConfigureTarget(suspended));
-    world.save(empty_save("suspended", "alice"));
-    world.drain();
-    assert!(world.failure("suspended").contains("suspended"));
+    sim.send(BranchMessage::ConfigureTarget(suspended));
+    sim.save(empty_save("suspended", "alice"));
+    sim.drain();
+    assert!(sim.failure("suspended").contains("suspended"));
 
-    world.send(config("a"));
-    world.send(delivery("a", "x", 1, "alice"));
-    world.save(save("retired", "alice"));
-    world.send(BranchMessage::Retire);
-    while world.stopped.is_none() {
-        world.end_cycle(End::Unreachable);
-        world.pass(10_000);
+    sim.send(config("a"));
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.save(save("retired", "alice"));
+    sim.send(BranchMessage::Retire);
+    while sim.stopped.is_none() {
+        sim.end_cycle(End::Unreachable);
+        sim.advance(10_000);
     }
-    assert!(world.failure("retired").contains("no answer"));
-    assert!(world.saves.is_empty(), "a failed save must not land later");
+    assert!(sim.failure("retired").contains("no answer"));
+    assert!(sim.saves.is_empty(), "a failed save must not land later");
 }
 
 #[test]
@@ -262,42 +256,42 @@ fn after_a_kill_a_save_is_on_the_remote_once_with_its_window() {
         (false, true, false),
         (false, true, true),
     ] {
-        let mut world = World::settled();
-        let edit = |world: &mut World, name| {
+        let mut sim = Simulation::settled();
+        let edit = |sim: &mut Simulation, name| {
             if has_window {
-                world.send(delivery("a", name, 1, "alice"));
+                sim.send(delivery("a", name, 1, "alice"));
             }
         };
-        edit(&mut world, "before");
-        world.save(empty_save("s", "alice"));
-        edit(&mut world, "after");
-        world.pass(if is_closed { 5_000 } else { 1_000 });
-        world.kill(has_landed);
-        world.save(Save {
+        edit(&mut sim, "before");
+        sim.save(empty_save("s", "alice"));
+        edit(&mut sim, "after");
+        sim.advance(if is_closed { 5_000 } else { 1_000 });
+        sim.kill(has_landed);
+        sim.save(Save {
             resume_only: true,
             ..empty_save("s", "alice")
         });
-        world.drain();
+        sim.drain();
         let (result, objects) = match has_window {
             true => (SaveResult::Committed, 2),
             false => (SaveResult::NoWindow, 0),
         };
         let case = format!("window {has_window}, closed {is_closed}, landed {has_landed}");
-        assert_eq!(world.result("s"), (result, Some(0)), "{case}");
-        assert_eq!(world.objects_per_commit(), [objects], "{case}");
+        assert_eq!(sim.result("s"), (result, Some(0)), "{case}");
+        assert_eq!(sim.objects_per_commit(), [objects], "{case}");
     }
 }
 
 #[test]
-fn a_resumed_save_that_no_journal_knows_fails_instead_of_committing_again() {
-    let mut world = World::settled();
-    world.save(Save {
+fn a_resumed_save_missing_from_the_journal_fails_instead_of_committing_again() {
+    let mut sim = Simulation::settled();
+    sim.save(Save {
         resume_only: true,
         ..empty_save("s", "alice")
     });
-    world.drain();
-    assert!(world.failure("s").contains("check the Git log"));
-    assert!(world.remote.is_empty());
+    sim.drain();
+    assert!(sim.failure("s").contains("check the Git log"));
+    assert!(sim.remote.is_empty());
 }
 
 #[test]
@@ -306,32 +300,32 @@ fn a_save_without_a_window_waits_for_the_commit_that_has_its_edits() {
         (None, SaveResult::NoWindow),
         (Some("bob"), SaveResult::WindowMismatch),
     ] {
-        let mut world = World::settled();
-        world.send(delivery("a", "x", 1, "alice"));
-        world.pass(5_000);
-        world.end_cycle(End::Unreachable);
+        let mut sim = Simulation::settled();
+        sim.send(delivery("a", "x", 1, "alice"));
+        sim.advance(5_000);
+        sim.end_cycle(End::Unreachable);
         if let Some(other) = other {
-            world.send(delivery("a", "y", 1, other));
+            sim.send(delivery("a", "y", 1, other));
         }
-        world.save(save("s", "alice"));
-        world.pass(5_000);
+        sim.save(save("s", "alice"));
+        sim.advance(5_000);
         let cause = Some("no answer".to_owned());
-        assert_eq!(world.status("s"), SaveStatus::WaitingForPush { cause });
-        world.drain();
-        assert_eq!(world.result("s"), (result, None));
-        assert_eq!(world.objects_per_commit()[0], 1);
+        assert_eq!(sim.status("s"), SaveStatus::WaitingForPush { cause });
+        sim.drain();
+        assert_eq!(sim.result("s"), (result, None));
+        assert_eq!(sim.objects_per_commit()[0], 1);
     }
 }
 
 #[test]
 fn a_save_fails_when_its_refused_commit_is_dropped() {
-    let mut world = World::settled();
-    world.send(delivery("a", "x", 1, "alice"));
-    world.save(save("s", "alice"));
-    world.pass(2_000);
-    world.refuse_push();
-    world.send(BranchMessage::WithdrawTarget(target("a")));
-    world.send(BranchMessage::EvictTarget(target("a")));
-    world.refuse_push();
-    assert!(world.failure("s").contains("dropped"));
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.save(save("s", "alice"));
+    sim.advance(2_000);
+    sim.refuse_push();
+    sim.send(BranchMessage::WithdrawTarget(target("a")));
+    sim.send(BranchMessage::EvictTarget(target("a")));
+    sim.refuse_push();
+    assert!(sim.failure("s").contains("dropped"));
 }

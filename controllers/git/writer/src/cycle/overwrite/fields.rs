@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_undoes_a_commit_only_where_it_takes_back_what_that_changed() {
+    fn a_write_undoes_a_commit_only_if_it_reverts_a_changed_field() {
         let port = |rest: &str| format!("ports: [{rest}]");
         let patch = |rest: &str| format!("patches: [{{patch: '{{{rest}}}'}}]");
         let named = |rest: &str| format!("{{metadata: {{name: a{rest}}}, k: 2}}");

@@ -163,7 +163,7 @@ fn delivery(kind: &str) -> Delivery {
 }
 
 #[test]
-fn a_new_leader_gets_the_unsettled_writes_and_the_old_one_is_shut_out() {
+fn a_new_leader_gets_the_unsettled_writes_and_the_old_one_is_fenced() {
     let redis = Redis::start().unwrap();
     // The permissions that docs/operations/journal.md lists.
     let user = format!(

@@ -1,4 +1,4 @@
-//! The journal on a real disk: cut, damaged, full and gone.
+//! The file journal under truncation, corruption, a full disk and deletion.
 
 mod model_based;
 
@@ -17,13 +17,13 @@ use sops::FingerprintKey;
 
 use super::*;
 
-/// A journal in a folder of its own.
-struct Scene {
+/// A journal in a temporary directory.
+struct Fixture {
     folder: tempfile::TempDir,
     key: Option<JournalKey>,
 }
 
-impl Scene {
+impl Fixture {
     fn new() -> Self {
         Self {
             folder: tempfile::tempdir().unwrap(),
@@ -48,7 +48,7 @@ impl Scene {
         )
     }
 
-    /// Starts the way a new writer does.
+    /// Opens and recovers the journal.
     fn start(&self) -> (Journal, Recovered) {
         let mut journal = self.journal();
         let recovered = journal.recover();
@@ -57,13 +57,13 @@ impl Scene {
 
     /// Starts on an empty disk and accepts the deliveries, numbered from one.
     fn with(deliveries: &[Delivery]) -> (Self, Journal) {
-        let scene = Self::new();
-        let (mut journal, recovered) = scene.start();
+        let fixture = Self::new();
+        let (mut journal, recovered) = fixture.start();
         assert!(recovered.error.is_none(), "{:?}", recovered.error);
         for (number, delivery) in (1..).zip(deliveries) {
             accept(&mut journal, number, delivery).unwrap();
         }
-        (scene, journal)
+        (fixture, journal)
     }
 
     fn bytes(&self) -> Vec<u8> {
@@ -159,7 +159,7 @@ fn delivery(kind: &str, name: &str, value: &str, by: &str) -> Delivery {
     }
 }
 
-fn some(count: usize) -> Vec<Delivery> {
+fn sample_deliveries(count: usize) -> Vec<Delivery> {
     (0..count)
         .map(|n| {
             let by = if n % 2 == 0 { "alice" } else { "bob" };
@@ -174,14 +174,14 @@ fn numbers(recovered: &Recovered) -> Vec<u64> {
 }
 
 #[test]
-fn what_is_not_settled_comes_back_with_its_author_and_only_that() {
-    let all = some(4);
-    let (scene, mut journal) = Scene::with(&all);
+fn only_unsettled_writes_are_recovered_with_their_authors() {
+    let all = sample_deliveries(4);
+    let (fixture, mut journal) = Fixture::with(&all);
     let first = send(&mut journal, '1', [1, 2]);
     settle(&mut journal, [1, 2]);
     let second = send(&mut journal, '2', [3]);
     drop(journal);
-    let (mut journal, recovered) = scene.start();
+    let (mut journal, recovered) = fixture.start();
     assert_eq!(numbers(&recovered), [3, 4]);
     assert_eq!(recovered.deliveries[0].delivery, all[2]);
     assert_eq!(recovered.deliveries[1].delivery, all[3]);
@@ -191,13 +191,13 @@ fn what_is_not_settled_comes_back_with_its_author_and_only_that() {
     assert_eq!(recovered.next, DeliveryNumber(5));
     settle(&mut journal, [3, 4]);
     drop(journal);
-    assert_eq!(numbers(&scene.start().1), [0; 0]);
+    assert_eq!(numbers(&fixture.start().1), [0; 0]);
 }
 
 #[test]
-fn a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
-    let (scene, mut journal) = Scene::with(&some(5));
-    let ends: Vec<usize> = frame::read(&scene.bytes())
+fn a_truncated_journal_replays_every_complete_record_once() {
+    let (fixture, mut journal) = Fixture::with(&sample_deliveries(5));
+    let ends: Vec<usize> = frame::read(&fixture.bytes())
         .frames
         .iter()
         .map(|frame| frame.span.end)
@@ -205,14 +205,14 @@ fn a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
     send(&mut journal, '1', [2, 3]);
     settle(&mut journal, [2]);
     drop(journal);
-    let whole = scene.bytes();
+    let whole = fixture.bytes();
     let (header, records) = ends.split_first().unwrap();
     let settled_at = frame::read(&whole).frames.last().unwrap().span.end;
     for cut in 0..=whole.len() {
-        fs::write(scene.path(), &whole[..cut]).unwrap();
+        fs::write(fixture.path(), &whole[..cut]).unwrap();
         let mut losses = Vec::new();
-        let stored = file::read(&scene.path(), &mut losses).unwrap();
-        let recovered = scene.journal().log().load(stored);
+        let stored = file::read(&fixture.path(), &mut losses).unwrap();
+        let recovered = fixture.journal().log().load(stored);
         losses.extend(recovered.losses.clone());
         let mut expected: Vec<u64> = (1..)
             .zip(records)
@@ -224,10 +224,10 @@ fn a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
         }
         assert_eq!(numbers(&recovered), expected, "cut at {cut}");
         assert_eq!(losses.is_empty(), cut == 0 || cut >= *header);
-        // What a start leaves on the disk says the same; not at every offset, because it waits for the disk.
+        // A second recovery gives the same result. Only some offsets are checked, because each needs an fsync.
         if cut % 97 == 0 {
-            scene.start();
-            assert_eq!(numbers(&scene.start().1), expected, "cut at {cut}, twice");
+            fixture.start();
+            assert_eq!(numbers(&fixture.start().1), expected, "cut at {cut}, twice");
         }
     }
 }
@@ -235,14 +235,14 @@ fn a_journal_that_was_cut_anywhere_replays_every_complete_record_once() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
     #[test]
-    fn damage_is_told_and_costs_nothing_that_is_whole(
+    fn corruption_is_reported_and_intact_records_are_recovered(
         at in any::<prop::sample::Index>(),
         noise in proptest::collection::vec(1_u8.., 1..200),
     ) {
-        let all = some(6);
-        let (scene, journal) = Scene::with(&all);
+        let all = sample_deliveries(6);
+        let (fixture, journal) = Fixture::with(&all);
         drop(journal);
-        let mut bytes = scene.bytes();
+        let mut bytes = fixture.bytes();
         let frames = frame::read(&bytes).frames;
         let header = frames[0].span.end;
         let at = header + at.index(bytes.len() - header);
@@ -250,8 +250,8 @@ proptest! {
         for (byte, noise) in bytes[at..].iter_mut().zip(&noise) {
             *byte ^= noise;
         }
-        fs::write(scene.path(), &bytes).unwrap();
-        let (_, recovered) = scene.start();
+        fs::write(fixture.path(), &bytes).unwrap();
+        let (_, recovered) = fixture.start();
         let whole = |number: &u64| {
             let span = &frames[usize::try_from(*number).unwrap()].span;
             span.end <= hit.start || hit.end <= span.start
@@ -267,18 +267,18 @@ proptest! {
 }
 
 #[test]
-fn a_secret_is_kept_encrypted_and_opens_with_its_key_only() {
+fn a_secret_is_stored_encrypted_and_needs_its_key_to_recover() {
     let secret = delivery("Secret", "db", "b3JjaGlkLW9yY2hpZA==", "alice");
-    let (mut scene, journal) = Scene::with(std::slice::from_ref(&secret));
+    let (mut fixture, journal) = Fixture::with(std::slice::from_ref(&secret));
     drop(journal);
-    let text = String::from_utf8_lossy(&scene.bytes()).into_owned();
+    let text = String::from_utf8_lossy(&fixture.bytes()).into_owned();
     for needle in ["b3JjaGlkLW9yY2hpZA", "orchid", "password"] {
         assert!(!text.contains(needle), "{needle}");
     }
-    let (_, recovered) = scene.start();
+    let (_, recovered) = fixture.start();
     assert_eq!(recovered.deliveries[0].delivery, secret);
-    scene.key = Some(key(2));
-    let (mut journal, recovered) = scene.start();
+    fixture.key = Some(key(2));
+    let (mut journal, recovered) = fixture.start();
     assert!(recovered.deliveries.is_empty());
     assert!(
         recovered.losses[0].contains("cannot be decrypted"),
@@ -291,8 +291,8 @@ fn a_secret_is_kept_encrypted_and_opens_with_its_key_only() {
     );
     assert!(accept(&mut journal, 2, &secret).unwrap());
     drop(journal);
-    scene.key = None;
-    let (mut journal, _) = scene.start();
+    fixture.key = None;
+    let (mut journal, _) = fixture.start();
     assert!(!accept(&mut journal, 3, &secret).unwrap());
     let removal = Delivery {
         change: Change::Remove {
@@ -304,55 +304,55 @@ fn a_secret_is_kept_encrypted_and_opens_with_its_key_only() {
     };
     assert!(accept(&mut journal, 4, &removal).unwrap());
     drop(journal);
-    assert_eq!(numbers(&scene.start().1), [4]);
+    assert_eq!(numbers(&fixture.start().1), [4]);
 }
 
 #[test]
-fn no_number_is_given_twice_also_of_what_was_sent_and_not_written_down() {
-    let (scene, mut journal) = Scene::with(&some(1));
-    // The second change was accepted without being written down, and sent along with the first.
+fn numbers_of_pushed_but_unjournaled_changes_are_not_reused() {
+    let (fixture, mut journal) = Fixture::with(&sample_deliveries(1));
+    // The second change was accepted without being journaled, and pushed with the first.
     send(&mut journal, 'a', [1, 2]);
     drop(journal);
-    let (_, recovered) = scene.start();
+    let (_, recovered) = fixture.start();
     assert_eq!(numbers(&recovered), [1]);
     assert_eq!(recovered.next, DeliveryNumber(3));
 }
 
 #[test]
-fn a_journal_that_cannot_be_read_is_put_aside_and_not_written_over() {
-    let (scene, journal) = Scene::with(&some(2));
+fn an_unreadable_journal_is_renamed_not_overwritten() {
+    let (fixture, journal) = Fixture::with(&sample_deliveries(2));
     drop(journal);
-    let kept = scene.bytes();
-    // A folder of that name cannot be read as a file; what was there is put back behind it.
-    let elsewhere = scene.path().with_extension("elsewhere");
-    fs::rename(scene.path(), &elsewhere).unwrap();
-    fs::create_dir(scene.path()).unwrap();
-    let (mut journal, recovered) = scene.start();
+    let kept = fixture.bytes();
+    // A directory at that path makes the read fail. The original content is restored afterwards.
+    let elsewhere = fixture.path().with_extension("elsewhere");
+    fs::rename(fixture.path(), &elsewhere).unwrap();
+    fs::create_dir(fixture.path()).unwrap();
+    let (mut journal, recovered) = fixture.start();
     assert!(recovered.error.is_some() && recovered.deliveries.is_empty());
-    fs::remove_dir(scene.path()).unwrap();
-    fs::rename(&elsewhere, scene.path()).unwrap();
+    fs::remove_dir(fixture.path()).unwrap();
+    fs::rename(&elsewhere, fixture.path()).unwrap();
     journal.flush().unwrap();
-    accept(&mut journal, 7, &some(1)[0]).unwrap();
+    accept(&mut journal, 7, &sample_deliveries(1)[0]).unwrap();
     assert_eq!(
-        fs::read(scene.path().with_extension("unread")).unwrap(),
+        fs::read(fixture.path().with_extension("unread")).unwrap(),
         kept
     );
     drop(journal);
-    assert_eq!(numbers(&scene.start().1), [7]);
+    assert_eq!(numbers(&fixture.start().1), [7]);
 }
 
 #[test]
 fn a_journal_has_one_writer_and_the_next_waits_for_it() {
-    let (scene, mut first) = Scene::with(&some(1));
+    let (fixture, mut first) = Fixture::with(&sample_deliveries(1));
     let (reported, hears) = std::sync::mpsc::channel();
     std::thread::scope(|threads| {
         let second = threads.spawn(|| {
             reported.send(()).unwrap();
-            scene.start().1
+            fixture.start().1
         });
         hears.recv().unwrap();
-        // Whether or not the second one has come to the lock by now, it must not have read.
-        accept(&mut first, 2, &some(2)[1]).unwrap();
+        // The second writer must not have read yet, whether or not it has reached the lock.
+        accept(&mut first, 2, &sample_deliveries(2)[1]).unwrap();
         assert!(!second.is_finished());
         drop(first);
         assert_eq!(numbers(&second.join().unwrap()), [1, 2]);
@@ -360,17 +360,17 @@ fn a_journal_has_one_writer_and_the_next_waits_for_it() {
 }
 
 #[test]
-fn who_waits_for_a_lock_that_is_removed_waits_for_the_one_in_its_place() {
-    let (scene, mut first) = Scene::with(&some(1));
+fn a_waiting_writer_stays_blocked_when_the_lock_file_is_recreated() {
+    let (fixture, mut first) = Fixture::with(&sample_deliveries(1));
     std::thread::scope(|threads| {
-        let second = threads.spawn(|| scene.start().1);
-        // Both have the old lock open, and one of them has it.
-        while open_files_named(&scene.path().with_extension("lock")) < 2 {
+        let second = threads.spawn(|| fixture.start().1);
+        // Wait until both have the old lock file open.
+        while open_files_named(&fixture.path().with_extension("lock")) < 2 {
             std::thread::yield_now();
         }
-        fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
+        fs::remove_dir_all(fixture.path().parent().unwrap()).unwrap();
         first.flush().unwrap();
-        accept(&mut first, 2, &some(2)[1]).unwrap();
+        accept(&mut first, 2, &sample_deliveries(2)[1]).unwrap();
         assert!(!second.is_finished());
         drop(first);
         assert_eq!(numbers(&second.join().unwrap()), [1, 2]);
@@ -385,32 +385,32 @@ fn open_files_named(path: &Path) -> usize {
 }
 
 #[test]
-fn what_another_process_began_in_a_new_folder_is_not_written_over() {
-    let (scene, mut first) = Scene::with(&some(1));
-    fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
-    let (mut second, _) = scene.start();
-    accept(&mut second, 7, &some(2)[1]).unwrap();
+fn another_writers_journal_in_a_recreated_directory_is_not_overwritten() {
+    let (fixture, mut first) = Fixture::with(&sample_deliveries(1));
+    fs::remove_dir_all(fixture.path().parent().unwrap()).unwrap();
+    let (mut second, _) = fixture.start();
+    accept(&mut second, 7, &sample_deliveries(2)[1]).unwrap();
     let error = first.flush().unwrap_err();
     assert!(matches!(error, JournalError::Taken { .. }), "{error}");
-    let theirs = scene.bytes();
+    let theirs = fixture.bytes();
     drop(second);
     first.flush().unwrap();
     assert_eq!(
-        fs::read(scene.path().with_extension("unread")).unwrap(),
+        fs::read(fixture.path().with_extension("unread")).unwrap(),
         theirs
     );
     drop(first);
-    assert_eq!(numbers(&scene.start().1), [1]);
+    assert_eq!(numbers(&fixture.start().1), [1]);
 }
 
 #[test]
 fn a_sensitive_change_is_stored_once_there_is_a_key() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let keys = status_store::Publisher::new(None);
     let mut journal = Journal::new(
         owner("one"),
         keys.reader(),
-        Box::new(FileStore::new(&scene.path())),
+        Box::new(FileStore::new(&fixture.path())),
     );
     assert!(journal.recover().error.is_none());
     let secret = delivery("Secret", "db", "hunter2", "alice");
@@ -422,14 +422,14 @@ fn a_sensitive_change_is_stored_once_there_is_a_key() {
     journal.flush().unwrap();
     assert!(!journal.log().has_unkeyed());
     drop(journal);
-    assert_eq!(numbers(&scene.start().1), [2]);
+    assert_eq!(numbers(&fixture.start().1), [2]);
 }
 
 #[test]
 fn writes_of_another_repository_are_never_replayed() {
-    let (scene, journal) = Scene::with(&some(2));
+    let (fixture, journal) = Fixture::with(&sample_deliveries(2));
     drop(journal);
-    let mut other = scene.journal_of("another");
+    let mut other = fixture.journal_of("another");
     let recovered = other.recover();
     assert!(recovered.deliveries.is_empty());
     assert!(
@@ -437,27 +437,31 @@ fn writes_of_another_repository_are_never_replayed() {
         "{recovered:?}"
     );
     drop(other);
-    assert_eq!(numbers(&scene.start().1), [0; 0], "they are gone for good");
+    assert_eq!(
+        numbers(&fixture.start().1),
+        [0; 0],
+        "they are gone for good"
+    );
 }
 
 #[test]
-fn what_a_journal_holds_that_nobody_writes_is_counted_without_its_key() {
-    let (scene, mut journal) = Scene::with(&some(3));
+fn a_summary_counts_unsettled_writes_without_the_key_or_changing_the_file() {
+    let (fixture, mut journal) = Fixture::with(&sample_deliveries(3));
     settle(&mut journal, [2]);
     drop(journal);
-    let before = scene.bytes();
-    let left = FileStore::summary(&scene.path()).unwrap();
+    let before = fixture.bytes();
+    let left = FileStore::summary(&fixture.path()).unwrap();
     assert_eq!((left.unsettled, left.owner), (2, Some(owner("one"))));
-    assert_eq!(scene.bytes(), before);
-    let none = FileStore::summary(&scene.folder.path().join("nothing")).unwrap();
+    assert_eq!(fixture.bytes(), before);
+    let none = FileStore::summary(&fixture.folder.path().join("nothing")).unwrap();
     assert_eq!(none, Summary::default());
 }
 
 #[test]
-fn a_format_of_another_version_is_not_guessed_at() {
-    let (scene, journal) = Scene::with(&some(1));
+fn an_unknown_format_version_is_not_replayed() {
+    let (fixture, journal) = Fixture::with(&sample_deliveries(1));
     drop(journal);
-    let text = String::from_utf8_lossy(&scene.bytes()).into_owned();
+    let text = String::from_utf8_lossy(&fixture.bytes()).into_owned();
     assert!(text.contains("\"version\":1"));
     let mut bytes = Vec::new();
     let header = format!(
@@ -465,15 +469,15 @@ fn a_format_of_another_version_is_not_guessed_at() {
         serde_json::to_string(&owner("one")).unwrap()
     );
     frame::put(&mut bytes, &[&[1], header.as_bytes()].concat());
-    fs::write(scene.path(), bytes).unwrap();
-    let (_, recovered) = scene.start();
+    fs::write(fixture.path(), bytes).unwrap();
+    let (_, recovered) = fixture.start();
     assert!(recovered.losses[0].contains("format 2"), "{recovered:?}");
 }
 
 #[test]
-fn what_is_settled_leaves_the_file_and_the_file_stays_small() {
-    let (scene, mut journal) = Scene::with(&[]);
-    let empty = scene.bytes();
+fn settled_records_are_compacted_away() {
+    let (fixture, mut journal) = Fixture::with(&[]);
+    let empty = fixture.bytes();
     let change = delivery("ConfigMap", "x", &"v".repeat(4_000), "alice");
     let mut longest = 0;
     for round in 0..50 {
@@ -483,54 +487,54 @@ fn what_is_settled_leaves_the_file_and_the_file_stays_small() {
         }
         // One write of each round stays until the next.
         settle(&mut journal, first - 1..first + 19);
-        longest = longest.max(scene.bytes().len());
+        longest = longest.max(fixture.bytes().len());
     }
     assert!(longest < 1_400_000, "{longest}");
     settle(&mut journal, [1001]);
-    assert_eq!(scene.bytes(), empty);
+    assert_eq!(fixture.bytes(), empty);
 }
 
 #[test]
-fn what_follows_a_cut_is_kept_and_a_cut_that_is_lost_brings_back_what_was_sent() {
-    let all = some(3);
-    let (scene, mut journal) = Scene::with(&all[..2]);
+fn appends_after_truncation_survive_and_a_lost_truncation_recovers_the_push() {
+    let all = sample_deliveries(3);
+    let (fixture, mut journal) = Fixture::with(&all[..2]);
     let sent = send(&mut journal, 'c', [1, 2]);
-    let before = scene.bytes();
+    let before = fixture.bytes();
     settle(&mut journal, [1, 2]);
-    assert!(scene.bytes().len() < before.len());
+    assert!(fixture.bytes().len() < before.len());
     accept(&mut journal, 3, &all[2]).unwrap();
     drop(journal);
-    let (journal, recovered) = scene.start();
+    let (journal, recovered) = fixture.start();
     assert_eq!(numbers(&recovered), [3]);
     assert_eq!(recovered.losses, [""; 0]);
     drop(journal);
-    // The machine failed before the cut was on the disk.
-    fs::write(scene.path(), before).unwrap();
-    let (_, recovered) = scene.start();
+    // Simulate a crash before the truncation reached the disk.
+    fs::write(fixture.path(), before).unwrap();
+    let (_, recovered) = fixture.start();
     assert_eq!(numbers(&recovered), [1, 2]);
     assert_eq!(recovered.sent, [sent]);
 }
 
 #[test]
-fn a_file_that_disappears_is_noticed_and_made_anew_with_what_it_held() {
-    let all = some(3);
-    let (scene, mut journal) = Scene::with(&all[..2]);
-    fs::remove_dir_all(scene.path().parent().unwrap()).unwrap();
+fn a_deleted_journal_file_is_recreated_with_its_records() {
+    let all = sample_deliveries(3);
+    let (fixture, mut journal) = Fixture::with(&all[..2]);
+    fs::remove_dir_all(fixture.path().parent().unwrap()).unwrap();
     accept(&mut journal, 3, &all[2]).unwrap();
-    let lock = File::open(scene.path().with_extension("lock")).unwrap();
+    let lock = File::open(fixture.path().with_extension("lock")).unwrap();
     assert!(lock.try_lock().is_err(), "it has one writer all the same");
     drop(journal);
-    assert_eq!(numbers(&scene.start().1), [1, 2, 3]);
+    assert_eq!(numbers(&fixture.start().1), [1, 2, 3]);
 }
 
 #[test]
-fn a_full_disk_is_told_and_the_journal_works_again_when_there_is_room() {
-    let all = some(3);
-    let (scene, journal) = Scene::with(&all[..1]);
+fn a_full_disk_is_reported_and_the_journal_recovers_afterwards() {
+    let all = sample_deliveries(3);
+    let (fixture, journal) = Fixture::with(&all[..1]);
     drop(journal);
-    let successor = scene.path().with_extension("new");
+    let successor = fixture.path().with_extension("new");
     symlink("/dev/full", &successor).unwrap();
-    let (mut journal, recovered) = scene.start();
+    let (mut journal, recovered) = fixture.start();
     assert_eq!(numbers(&recovered), [1], "what is there can be read");
     let error = recovered.error.unwrap().to_string();
     assert!(error.contains("writing the replacement for"), "{error}");
@@ -540,14 +544,14 @@ fn a_full_disk_is_told_and_the_journal_works_again_when_there_is_room() {
     journal.flush().unwrap();
     accept(&mut journal, 3, &all[2]).unwrap();
     drop(journal);
-    assert_eq!(numbers(&scene.start().1), [1, 2, 3]);
+    assert_eq!(numbers(&fixture.start().1), [1, 2, 3]);
 }
 
 #[test]
-fn only_the_operator_reads_the_file() {
+fn the_journal_file_is_readable_only_by_its_owner() {
     use std::os::unix::fs::PermissionsExt;
-    let (scene, _journal) = Scene::with(&some(1));
+    let (fixture, _journal) = Fixture::with(&sample_deliveries(1));
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
-    assert_eq!(mode(&scene.path()), 0o600);
-    assert_eq!(mode(scene.path().parent().unwrap()), 0o700);
+    assert_eq!(mode(&fixture.path()), 0o600);
+    assert_eq!(mode(fixture.path().parent().unwrap()), 0o700);
 }

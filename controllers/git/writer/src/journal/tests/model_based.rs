@@ -48,7 +48,7 @@ trait Backend {
     fn restore(&self, snapshot: &Self::Snapshot);
 }
 
-impl Backend for Scene {
+impl Backend for Fixture {
     type Snapshot = Vec<u8>;
 
     fn open(&self) -> Box<dyn Store> {
@@ -287,6 +287,6 @@ proptest! {
     #![proptest_config(config(32))]
     #[test]
     fn after_every_successful_flush_a_file_has_exactly_the_unsettled_records(steps in steps()) {
-        check(&Scene::new(), steps);
+        check(&Fixture::new(), steps);
     }
 }

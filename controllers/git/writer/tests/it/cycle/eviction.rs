@@ -4,22 +4,22 @@ use super::*;
 
 /// Pushes one new document for each `FOLDER/NAME`; the target of `gone` is evicted. Returns the documents that land.
 fn push(writes: &[&'static str], banned: &'static str) -> (Vec<&'static str>, CycleOutcome) {
-    let mut scene = Scene::with_document();
-    scene.server(|server| server.banned = Some(banned));
+    let mut fixture = Fixture::with_document();
+    fixture.server(|server| server.banned = Some(banned));
     let parts = |write: &'static str| write.split_once('/').unwrap();
     let drafts: Vec<_> = (1..)
         .zip(writes.iter().copied().map(parts))
         .map(|(id, (folder, name))| draft(id, &target(folder), upsert(name, "1")))
         .collect();
     let is_evicted = |draft: &&Arc<Draft>| draft.target.folder.as_str() == "gone";
-    let outcome = scene.run(CycleRequest {
+    let outcome = fixture.run(CycleRequest {
         evicted: drafts.iter().filter(is_evicted).map(|it| it.id).collect(),
         ..request(&[&target("apps")], drafts)
     });
     let landed = writes.iter().copied().filter(|write| {
         let (folder, name) = parts(write);
         let path = format!("{folder}/team-a/configmaps/{name}.yaml");
-        scene.server(|server| server.has_file(&path))
+        fixture.server(|server| server.has_file(&path))
     });
     (landed.collect(), outcome)
 }

@@ -1,11 +1,11 @@
-//! What a lost race costs, and that nothing is kept that a plan would do otherwise.
+//! Reuse of planned commits after a lost race. A reused commit must equal a replanned one.
 
 use model::{Change, CommitId};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use writer::cycle::{CycleOutcome, DraftResult};
 
-use crate::cycle::support::{Scene, document, draft, remove, request, target, upsert};
+use crate::cycle::support::{Fixture, document, draft, remove, request, target, upsert};
 
 const FOLDER: &str = "apps/team-a/configmaps";
 /// Objects with a file each, and two that share one.
@@ -28,30 +28,30 @@ fn content(name: &str, value: &str) -> String {
     }
 }
 
-/// A scene whose branch holds all of them.
-fn scene() -> Scene {
-    let scene = Scene::new(None);
-    scene.server(|server| {
+/// Returns a fixture whose branch contains all these objects.
+fn fixture() -> Fixture {
+    let fixture = Fixture::new(None);
+    fixture.server(|server| {
         for name in ALONE {
             server.commit(&file(name), &content(name, "0"));
         }
         server.commit(&file("p"), &content("p", "0"));
     });
-    scene
+    fixture
 }
 
-/// What somebody else does to the branch meanwhile.
+/// A concurrent commit by somebody else.
 #[derive(Debug, Clone)]
 enum Foreign {
-    /// Another value and comment in the document of an object.
+    /// Changes a value and a comment in an object's document.
     Edits(&'static str),
-    /// Nothing that belongs to the folder.
+    /// Changes a file outside the folder.
     Elsewhere,
-    /// A document of an object that nobody has.
+    /// Adds the document of an unrelated object.
     Adds,
-    /// The file of an object goes.
+    /// Removes an object's file.
     Removes(&'static str),
-    /// The document of an object stands in another file.
+    /// Moves an object's document to another file.
     Moves(&'static str),
     /// A second document of an object, so that the folder is refused.
     Doubles(&'static str),
@@ -64,9 +64,9 @@ enum Foreign {
 }
 
 impl Foreign {
-    fn happens(&self, scene: &Scene) {
+    fn commit_to(&self, fixture: &Fixture) {
         let of = |name: &str| file(name);
-        scene.server(|server| match self {
+        fixture.server(|server| match self {
             Self::Edits(name) => {
                 let content = content(name, "peer").replace("# ", "# peer: ");
                 drop(server.commit(&of(name), &content));
@@ -126,16 +126,16 @@ fn change() -> impl Strategy<Value = Change> {
     })
 }
 
-/// Decides changes one by one, lets somebody else act, and publishes. `forgets` starts with a new job in between,
-/// which has to plan everything. Returns what came of it and how many plans it took.
-fn race(changes: &[Change], foreign: &[Foreign], forgets: bool) -> (CycleOutcome, usize) {
-    let mut scene = scene();
+/// Plans the changes, pushes the foreign commits and publishes. With `replans_all`, a new context must replan everything.
+/// Returns the outcome and the number of plans.
+fn race(changes: &[Change], foreign: &[Foreign], replans_all: bool) -> (CycleOutcome, usize) {
+    let mut fixture = fixture();
     let apps = target("apps");
     let drafts = (1..).zip(changes);
     let drafts = drafts.map(|(id, change)| draft(id, &apps, change.clone()));
     let mut decide = request(&[&apps], drafts.collect());
     decide.publish = false;
-    let decided = scene.run(decide);
+    let decided = fixture.run(decide);
     assert_eq!(decided.cycle_error, None);
     for draft in &decided.drafts {
         assert!(
@@ -144,15 +144,15 @@ fn race(changes: &[Change], foreign: &[Foreign], forgets: bool) -> (CycleOutcome
         );
     }
     for one in foreign {
-        one.happens(&scene);
+        one.commit_to(&fixture);
     }
-    if forgets {
-        scene.begin_anew();
+    if replans_all {
+        fixture.restart_empty();
     }
     let mut publish = request(&[&apps], Vec::new());
     publish.pending = writes(&decided);
-    let before = scene.keyring.plans();
-    let mut published = scene.run(publish);
+    let before = fixture.keyring.plans();
+    let mut published = fixture.run(publish);
     // A new job has not seen the foreign commits arrive, so it cannot name them.
     for replay in &mut published.replayed {
         if let Some(write) = &mut replay.write {
@@ -161,7 +161,7 @@ fn race(changes: &[Change], foreign: &[Foreign], forgets: bool) -> (CycleOutcome
     }
     // The scans after the fetch and after the push ask for keys too.
     let scans = 1 + usize::from(published.published.is_some());
-    let asked = scene.keyring.plans() - before;
+    let asked = fixture.keyring.plans() - before;
     (published, asked.saturating_sub(scans))
 }
 
@@ -174,7 +174,7 @@ fn writes(outcome: &CycleOutcome) -> Vec<std::sync::Arc<writer::state::PendingWr
     results.filter_map(write).collect()
 }
 
-/// Asserts that both came to the same commits.
+/// Asserts that both outcomes have the same commits.
 fn assert_same(one: &CycleOutcome, other: &CycleOutcome) {
     assert_eq!(tip(one), tip(other));
     assert_eq!(one.replayed, other.replayed);
@@ -185,7 +185,7 @@ fn tip(outcome: &CycleOutcome) -> Option<&CommitId> {
 }
 
 #[test]
-fn a_lost_race_plans_only_what_shares_a_file_with_the_foreign_commit() {
+fn a_lost_race_replans_only_writes_that_share_a_file_with_the_foreign_commit() {
     let changes = ["a", "b", "c", "p"].map(|name| upsert(name, "1"));
     let (kept, plans) = race(&changes, &[Foreign::Elsewhere], false);
     assert_eq!(plans, 0, "nothing was planned again");
@@ -205,7 +205,7 @@ fn a_lost_race_plans_only_what_shares_a_file_with_the_foreign_commit() {
 }
 
 #[test]
-fn a_write_on_top_of_one_that_is_planned_again_is_planned_again_too() {
+fn a_write_on_top_of_a_replanned_one_is_replanned() {
     let changes = [upsert("a", "1"), upsert("b", "1"), upsert("a", "2")];
     let (kept, plans) = race(&changes, &[Foreign::Edits("a")], false);
     assert_eq!(plans, 2);
@@ -214,7 +214,7 @@ fn a_write_on_top_of_one_that_is_planned_again_is_planned_again_too() {
 }
 
 #[test]
-fn what_a_kustomization_builds_or_reads_is_planned_again() {
+fn writes_to_files_that_a_kustomization_uses_are_replanned() {
     let changes = [upsert("a", "1"), upsert("b", "1")];
     for foreign in [Foreign::Builds, Foreign::Reads("a")] {
         let (_, plans) = race(&changes, std::slice::from_ref(&foreign), false);
@@ -226,7 +226,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn a_kept_commit_is_the_one_that_a_plan_makes(
+    fn a_reused_commit_equals_a_replanned_one(
         changes in prop::collection::vec(change(), 1..7),
         foreign in prop::collection::vec(foreign(), 1..4),
     ) {

@@ -1,4 +1,4 @@
-//! The Git job on a real object store, against a remote whose faults can be chosen.
+//! The Git job on a real object store, against a fake remote with injected faults.
 
 #![allow(
     clippy::unwrap_used,
@@ -36,11 +36,11 @@ use writer::journal::{DeliveryNumber, Sent};
 use writer::state::{Draft, DraftKind, WriteId};
 
 #[test]
-fn what_was_refused_is_made_anew_by_another_committer() {
-    let mut scene = Scene::with_document();
+fn a_refused_commit_is_recreated_when_the_committer_changes() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    scene.server(|server| server.next = Push::Refuses);
-    let first = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
+    fixture.server(|server| server.next = Push::Refuses);
+    let first = fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
     assert_eq!(
         first.cycle_error.unwrap().kind,
         PublicationErrorKind::PushRefused
@@ -54,10 +54,10 @@ fn what_was_refused_is_made_anew_by_another_committer() {
         pending: vec![Arc::clone(&write)],
         ..request(&[&apps], Vec::new())
     };
-    scene.server(|server| server.next = Push::Refuses);
-    let same = scene.run(pending(Signature::default()));
+    fixture.server(|server| server.next = Push::Refuses);
+    let same = fixture.run(pending(Signature::default()));
     assert_eq!(same.replayed, Vec::new(), "nothing changed");
-    let other = scene.run(pending(Signature::cleaned("Ops", "ops@example.com")));
+    let other = fixture.run(pending(Signature::cleaned("Ops", "ops@example.com")));
     let made = other.replayed[0].write.as_ref().unwrap();
     assert_ne!(made.commit, write.commit);
     assert_eq!(other.published.unwrap().tip, made.commit);
@@ -65,11 +65,11 @@ fn what_was_refused_is_made_anew_by_another_committer() {
 
 #[test]
 fn a_branch_that_is_hidden_from_pushes_is_refused_and_not_pushed_to_again() {
-    let mut scene = Scene::with_document();
-    scene.server(|server| server.next = Push::Hides);
+    let mut fixture = Fixture::with_document();
+    fixture.server(|server| server.next = Push::Hides);
     let apps = target("apps");
     let drafts = vec![draft(1, &apps, upsert("x", "2"))];
-    let cycle_error = scene.run(request(&[&apps], drafts)).cycle_error.unwrap();
+    let cycle_error = fixture.run(request(&[&apps], drafts)).cycle_error.unwrap();
     assert_eq!(cycle_error.kind, PublicationErrorKind::PushRefused);
     assert!(
         cycle_error
@@ -78,44 +78,44 @@ fn a_branch_that_is_hidden_from_pushes_is_refused_and_not_pushed_to_again() {
         "{}",
         cycle_error.message
     );
-    assert_eq!(scene.server(|server| server.pushes), 1);
+    assert_eq!(fixture.server(|server| server.pushes), 1);
 }
 
 #[test]
-fn a_commit_that_is_to_be_signed_is_not_made_without_its_key() {
-    let mut scene = Scene::with_document();
+fn no_commit_is_created_without_the_required_signing_key() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
     let asked = || request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]);
     let no_key = "the Secret is gone".to_owned();
-    *scene.keyring.1.lock().unwrap() = Some(Err(no_key.clone()));
-    let held = scene.run(asked());
+    *fixture.keyring.1.lock().unwrap() = Some(Err(no_key.clone()));
+    let held = fixture.run(asked());
     let cycle_error = held.cycle_error.unwrap();
     assert_eq!(
         (cycle_error.kind, cycle_error.message),
         (PublicationErrorKind::Signing, no_key)
     );
     assert!(held.drafts.is_empty() && held.published.is_none());
-    assert_eq!(scene.server(|server| server.pushes), 0);
+    assert_eq!(fixture.server(|server| server.pushes), 0);
 
-    // The same draft is committed once there is a key, and its commit says who signed.
+    // With a key, the same draft is committed and signed.
     let key = SigningKey::generate(&mut rand::rng(), None).unwrap().key;
-    *scene.keyring.1.lock().unwrap() = Some(Ok(Arc::new(key)));
-    let signed = scene.run(asked()).published.unwrap().tip;
-    *scene.keyring.1.lock().unwrap() = None;
-    let mut without = Scene::with_document();
+    *fixture.keyring.1.lock().unwrap() = Some(Ok(Arc::new(key)));
+    let signed = fixture.run(asked()).published.unwrap().tip;
+    *fixture.keyring.1.lock().unwrap() = None;
+    let mut without = Fixture::with_document();
     let unsigned = without.run(asked()).published.unwrap().tip;
     assert_ne!(signed, unsigned, "all but the signature is the same");
 }
 
 #[test]
 fn a_peer_that_moves_the_branch_keeps_its_change_beside_ours() {
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    scene.server(|server| server.next = Push::Loses("peer.txt", "hello\n"));
-    let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
+    fixture.server(|server| server.next = Push::Loses("peer.txt", "hello\n"));
+    let outcome = fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
     assert_eq!(outcome.cycle_error, None);
     assert_eq!(outcome.published.unwrap().through, WriteId(1));
-    scene.server(|server| {
+    fixture.server(|server| {
         assert_eq!(
             server.file("apps/team-a/configmaps/x.yaml"),
             document("x", "2", "# note")
@@ -125,43 +125,43 @@ fn a_peer_that_moves_the_branch_keeps_its_change_beside_ours() {
 }
 
 #[test]
-fn calls_after_a_lost_race_end_with_their_cycle_and_those_of_the_next_one_do_not() {
-    let mut scene = Scene::with_document();
+fn the_cycle_deadline_applies_after_a_lost_race_and_is_reset_for_the_next_cycle() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    scene.server(|server| server.next = Push::Loses("peer.txt", "hello\n"));
+    fixture.server(|server| server.next = Push::Loses("peer.txt", "hello\n"));
     for value in ["2", "3"] {
-        let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", value))]));
+        let outcome = fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", value))]));
         assert_eq!(outcome.cycle_error, None);
     }
-    scene.server(|server| assert_eq!(server.ends, [false, true, false]));
+    fixture.server(|server| assert_eq!(server.ends, [false, true, false]));
 }
 
 #[test]
-fn the_tip_of_a_peer_is_remembered_and_ours_is_not_taken_for_one() {
-    let mut scene = Scene::with_document();
+fn only_a_foreign_tip_is_recorded_as_foreign() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    let run = |scene: &mut Scene, known: Option<CommitId>, value: &str| {
+    let run = |fixture: &mut Fixture, known: Option<CommitId>, value: &str| {
         let mut request = request(&[&apps], vec![draft(1, &apps, upsert("x", value))]);
         request.known_tip = known;
-        scene.run(request)
+        fixture.run(request)
     };
-    let first = run(&mut scene, None, "2");
+    let first = run(&mut fixture, None, "2");
     let ours = first.published.unwrap().tip;
-    let second = run(&mut scene, Some(ours), "3");
+    let second = run(&mut fixture, Some(ours), "3");
     assert_eq!(second.foreign, None);
-    let theirs = scene.server(|server| server.commit("peer.txt", "hello\n"));
-    let third = run(&mut scene, Some(second.published.unwrap().tip), "4");
+    let theirs = fixture.server(|server| server.commit("peer.txt", "hello\n"));
+    let third = run(&mut fixture, Some(second.published.unwrap().tip), "4");
     assert_eq!(third.foreign, Some(theirs));
 }
 
 #[test]
-fn a_folder_that_a_peer_made_unwritable_before_the_push_refuses_the_write_and_says_so() {
-    let mut scene = Scene::with_document();
+fn a_write_is_refused_if_a_peer_makes_the_folder_unwritable_before_the_push() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    scene.server(|server| {
+    fixture.server(|server| {
         server.next = Push::Loses("apps/kustomization.yaml", "resources: []\ncrds: [x]\n");
     });
-    let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
+    let outcome = fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
     let DraftResult::FolderRefused(issues) = &outcome.drafts[0].result else {
         panic!("{:?}", outcome.drafts[0].result)
     };
@@ -174,14 +174,14 @@ fn a_folder_that_a_peer_made_unwritable_before_the_push_refuses_the_write_and_sa
 
 #[test]
 fn a_path_that_is_a_file_refuses_its_target_and_no_other() {
-    let mut scene = Scene::with_document();
-    scene.server(|server| server.commit("broken", "a file\n"));
+    let mut fixture = Fixture::with_document();
+    fixture.server(|server| server.commit("broken", "a file\n"));
     let (apps, broken) = (target("apps"), target("broken"));
     let drafts = vec![
         draft(1, &broken, upsert("y", "1")),
         draft(2, &apps, upsert("x", "2")),
     ];
-    let outcome = scene.run(request(&[&apps, &broken], drafts));
+    let outcome = fixture.run(request(&[&apps, &broken], drafts));
     assert_eq!(outcome.cycle_error, None);
     assert!(matches!(
         outcome.drafts[0].result,
@@ -198,11 +198,11 @@ fn a_path_that_is_a_file_refuses_its_target_and_no_other() {
 }
 
 #[test]
-fn a_look_says_at_which_commit_a_folder_is_so_also_after_a_push_of_ours() {
-    let mut scene = Scene::with_document();
-    scene.server(|server| server.commit("broken", "a file\n"));
+fn a_folder_scan_reports_its_commit_also_after_our_push() {
+    let mut fixture = Fixture::with_document();
+    fixture.server(|server| server.commit("broken", "a file\n"));
     let (apps, other, broken) = (target("apps"), target("other"), target("broken"));
-    let tip = |scene: &Scene| scene.server(|server| server.branches[&main()].clone());
+    let tip = |fixture: &Fixture| fixture.server(|server| server.branches[&main()].clone());
     let seen = |outcome: &CycleOutcome| -> BTreeMap<_, _> {
         let scans = outcome.folders.iter();
         scans
@@ -212,34 +212,34 @@ fn a_look_says_at_which_commit_a_folder_is_so_also_after_a_push_of_ours() {
             })
             .collect()
     };
-    let before = tip(&scene);
+    let before = tip(&fixture);
     let targets = [&apps, &other, &broken];
-    let ls_remote = seen(&scene.run(request(&targets, Vec::new())));
+    let ls_remote = seen(&fixture.run(request(&targets, Vec::new())));
     assert_eq!(ls_remote["apps"], (before.clone(), Some(Layout::Plain)));
     assert_eq!(ls_remote["broken"], (before.clone(), None));
 
-    let outcome = scene.run(request(&targets, vec![draft(1, &apps, upsert("x", "2"))]));
+    let outcome = fixture.run(request(&targets, vec![draft(1, &apps, upsert("x", "2"))]));
     assert_eq!(outcome.cycle_error, None);
-    assert_eq!(outcome.published.as_ref().unwrap().tip, tip(&scene));
+    assert_eq!(outcome.published.as_ref().unwrap().tip, tip(&fixture));
     let written = seen(&outcome);
-    assert_eq!(written["apps"], (tip(&scene), Some(Layout::Plain)));
+    assert_eq!(written["apps"], (tip(&fixture), Some(Layout::Plain)));
     assert!(!written.contains_key("other"), "nothing was written there");
 }
 
 #[test]
 fn an_unanswered_push_that_landed_below_a_peers_commit_is_found_and_not_made_again() {
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    let tip = scene.server(|server| server.branches[&main()].clone());
-    scene.server(|server| server.next = Push::TakesInSilence);
-    let first = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
+    let tip = fixture.server(|server| server.branches[&main()].clone());
+    fixture.server(|server| server.next = Push::LosesResponse);
+    let first = fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
     let unanswered = first.cycle_error.unwrap().unanswered.unwrap();
     assert_eq!(unanswered.on, Some(tip));
     let DraftResult::Classified(verdict) = &first.drafts[0].result else {
         panic!("{first:?}", first = first.drafts)
     };
     let pending = vec![Arc::new(verdict.write.clone().unwrap())];
-    scene.server(|server| {
+    fixture.server(|server| {
         server.commit(
             "apps/team-a/configmaps/x.yaml",
             &document("x", "3", "# the peer"),
@@ -250,14 +250,14 @@ fn an_unanswered_push_that_landed_below_a_peers_commit_is_found_and_not_made_aga
         pending,
         ..request(&[&apps], Vec::new())
     };
-    let second = scene.run(next);
+    let second = fixture.run(next);
     assert_eq!(second.cycle_error, None);
     let published = second.published.unwrap();
     assert_eq!(
         (published.through, published.by),
         (WriteId(1), ProvedBy::Fetch)
     );
-    scene.server(|server| {
+    fixture.server(|server| {
         assert_eq!(server.pushes, 1);
         assert_eq!(
             server.file("apps/team-a/configmaps/x.yaml"),
@@ -268,13 +268,13 @@ fn an_unanswered_push_that_landed_below_a_peers_commit_is_found_and_not_made_aga
 
 #[test]
 fn the_first_of_two_unanswered_pushes_may_be_the_one_that_landed() {
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
     let mut pending = Vec::new();
     let mut unanswered = Vec::new();
     for (id, name) in [(1, "x"), (2, "y")] {
-        scene.server(|server| server.next = Push::TakesLate);
-        let outcome = scene.run(CycleRequest {
+        fixture.server(|server| server.next = Push::AcceptsLate);
+        let outcome = fixture.run(CycleRequest {
             unanswered: unanswered.clone(),
             pending: pending.clone(),
             ..request(&[&apps], vec![draft(id, &apps, upsert(name, "2"))])
@@ -287,31 +287,31 @@ fn the_first_of_two_unanswered_pushes_may_be_the_one_that_landed() {
     }
     // The slow server takes the first and refuses the second, and a peer goes on from there.
     const PATH: &str = "apps/team-a/configmaps/x.yaml";
-    scene.server(|server| {
+    fixture.server(|server| {
         server.catch_up();
         server.commit(PATH, &document("x", "3", "# the peer"));
     });
-    let outcome = scene.run(CycleRequest {
+    let outcome = fixture.run(CycleRequest {
         unanswered,
         pending,
         ..request(&[&apps], Vec::new())
     });
     assert_eq!(outcome.cycle_error, None);
     assert_eq!(outcome.published.unwrap().through, WriteId(2));
-    scene.server(|server| {
+    fixture.server(|server| {
         assert_eq!(server.file(PATH), document("x", "3", "# the peer"));
         assert!(server.file("apps/team-a/configmaps/y.yaml").contains("2"));
     });
 }
 
-/// Notes pushes beside how many the server had seen by then, and may have ended.
-struct Notes {
-    line: Line,
+/// A ledger that records each push with the server's push count, and can be closed.
+struct RecordingLedger {
+    line: FakeRemote,
     noted: Arc<Mutex<Vec<(Sent, usize)>>>,
     ended: bool,
 }
 
-impl Ledger for Notes {
+impl Ledger for RecordingLedger {
     fn note(&self, sent: &Sent) -> Result<(), LedgerClosed> {
         let pushes = self.line.0.lock().unwrap().pushes;
         self.noted.lock().unwrap().push((sent.clone(), pushes));
@@ -324,23 +324,23 @@ impl Ledger for Notes {
 }
 
 #[test]
-fn a_push_is_noted_before_it_is_sent_and_not_sent_when_nobody_takes_notes() {
-    let mut scene = Scene::with_document();
+fn a_push_is_journaled_before_it_is_sent_and_not_sent_if_the_ledger_is_closed() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    let tip = scene.server(|server| server.branches[&main()].clone());
+    let tip = fixture.server(|server| server.branches[&main()].clone());
     let noted = Arc::new(Mutex::new(Vec::new()));
     for ended in [true, false] {
-        let notes = Notes {
-            line: scene.line.clone(),
+        let notes = RecordingLedger {
+            line: fixture.line.clone(),
             noted: Arc::clone(&noted),
             ended,
         };
-        scene.git_context.use_ledger(Box::new(notes));
+        fixture.git_context.use_ledger(Box::new(notes));
         let drafts = vec![
             draft(1, &apps, upsert("x", "2")),
             draft(2, &apps, upsert("y", "1")),
         ];
-        let outcome = scene.run(request(&[&apps], drafts));
+        let outcome = fixture.run(request(&[&apps], drafts));
         assert_eq!(
             outcome.cycle_error.is_some(),
             ended,
@@ -348,7 +348,7 @@ fn a_push_is_noted_before_it_is_sent_and_not_sent_when_nobody_takes_notes() {
             outcome.cycle_error
         );
     }
-    let now = scene.server(|server| server.branches[&main()].clone());
+    let now = fixture.server(|server| server.branches[&main()].clone());
     let noted = noted.lock().unwrap();
     let [(_, 0), (sent, 0)] = noted.as_slice() else {
         panic!("{noted:?}")
@@ -360,19 +360,19 @@ fn a_push_is_noted_before_it_is_sent_and_not_sent_when_nobody_takes_notes() {
 
 #[test]
 fn a_push_of_an_earlier_writer_is_found_below_a_peers_commit() {
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    let tip = scene.server(|server| server.branches[&main()].clone());
-    scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
-    let ours = scene.server(|server| server.branches[&main()].clone());
-    scene.server(|server| server.commit("peer.txt", "hello\n"));
+    let tip = fixture.server(|server| server.branches[&main()].clone());
+    fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
+    let ours = fixture.server(|server| server.branches[&main()].clone());
+    fixture.server(|server| server.commit("peer.txt", "hello\n"));
     let doubtful = |commit: &CommitId, on: &CommitId| Unanswered {
         commit: commit.clone(),
         on: Some(on.clone()),
         through: None,
     };
     let never = CommitId::new("1".repeat(40)).unwrap();
-    let outcome = scene.run(CycleRequest {
+    let outcome = fixture.run(CycleRequest {
         doubtful: vec![doubtful(&never, &tip), doubtful(&ours, &tip)],
         ..request(&[], Vec::new())
     });
@@ -381,7 +381,7 @@ fn a_push_of_an_earlier_writer_is_found_below_a_peers_commit() {
 }
 
 #[test]
-fn a_store_that_is_half_made_or_no_folder_at_all_is_made_anew() {
+fn an_incomplete_or_non_directory_store_is_recreated() {
     let spoil: [fn(&Path); 3] = [
         |store| {
             std::fs::remove_dir_all(store).unwrap();
@@ -394,57 +394,57 @@ fn a_store_that_is_half_made_or_no_folder_at_all_is_made_anew() {
         |store| std::fs::write(store.join("HEAD"), "").unwrap(),
     ];
     for spoil in spoil {
-        let mut scene = Scene::with_document();
+        let mut fixture = Fixture::with_document();
         let apps = target("apps");
-        assert_eq!(scene.run(request(&[&apps], Vec::new())).cycle_error, None);
-        scene.start_again();
-        spoil(&scene.folder.path().join("store"));
+        assert_eq!(fixture.run(request(&[&apps], Vec::new())).cycle_error, None);
+        fixture.restart();
+        spoil(&fixture.folder.path().join("store"));
         let drafts = vec![draft(1, &apps, upsert("x", "2"))];
-        let outcome = scene.run(request(&[&apps], drafts));
+        let outcome = fixture.run(request(&[&apps], drafts));
         assert_eq!(outcome.cycle_error, None);
         assert!(outcome.published.is_some());
     }
 }
 
 #[test]
-fn a_store_that_has_grown_is_begun_anew_and_stays_where_that_fails() {
-    let mut scene = Scene::with_document();
+fn an_oversized_store_is_replaced_and_kept_if_that_fails() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
     let ls_remote = || CycleRequest {
         ls_remote: true,
         ..request(&[&target("apps")], Vec::new())
     };
-    assert_eq!(scene.run(ls_remote()).cycle_error, None);
-    let folder = scene.folder.path().join("store");
+    assert_eq!(fixture.run(ls_remote()).cycle_error, None);
+    let folder = fixture.folder.path().join("store");
     let mark = folder.join("mark");
     std::fs::write(&mark, "of the first store").unwrap();
-    let grow = |scene: &Scene, fetches| {
-        scene.server(|server| {
+    let grow = |fixture: &Fixture, fetches| {
+        fixture.server(|server| {
             for round in 0..120 {
                 server.commit("peer.txt", &format!("{round} {fetches:?}\n"));
             }
             server.fetches = fetches;
         });
     };
-    grow(&scene, None);
-    let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
+    grow(&fixture, None);
+    let outcome = fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
     assert_eq!(outcome.cycle_error, None);
     assert_eq!(outcome.published.unwrap().through, WriteId(1));
     assert!(outcome.fetches.contains(&FetchReason::Renewal));
     assert!(!mark.exists(), "the first store is gone");
-    let entries = std::fs::read_dir(scene.folder.path()).unwrap();
+    let entries = std::fs::read_dir(fixture.folder.path()).unwrap();
     assert_eq!(entries.count(), 1, "and nothing is left beside the new one");
 
-    // The look itself is served, and nothing more.
+    // Only the poll's own fetch succeeds.
     std::fs::write(&mark, "of the second store").unwrap();
-    grow(&scene, Some(1));
-    assert_eq!(scene.run(ls_remote()).cycle_error, None);
+    grow(&fixture, Some(1));
+    assert_eq!(fixture.run(ls_remote()).cycle_error, None);
     assert!(mark.exists(), "the second store stays");
-    scene.server(|server| server.fetches = None);
+    fixture.server(|server| server.fetches = None);
 
-    let outcome = scene.run(request(&[&apps], vec![draft(2, &apps, upsert("x", "3"))]));
+    let outcome = fixture.run(request(&[&apps], vec![draft(2, &apps, upsert("x", "3"))]));
     assert_eq!(outcome.published.unwrap().through, WriteId(2));
-    scene.server(|server| {
+    fixture.server(|server| {
         assert_eq!(
             server.file("apps/team-a/configmaps/x.yaml"),
             document("x", "3", "# note")
@@ -454,13 +454,13 @@ fn a_store_that_has_grown_is_begun_anew_and_stays_where_that_fails() {
 }
 
 #[test]
-fn a_removal_finds_its_document_although_discovery_knows_nothing() {
-    let mut scene = Scene::with_document();
+fn a_removal_finds_its_document_without_discovery_data() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    scene.server(|server| server.commit("apps/keep.txt", "stays\n"));
-    let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, remove("x"))]));
+    fixture.server(|server| server.commit("apps/keep.txt", "stays\n"));
+    let outcome = fixture.run(request(&[&apps], vec![draft(1, &apps, remove("x"))]));
     assert_eq!(outcome.published.unwrap().through, WriteId(1));
-    scene.server(|server| {
+    fixture.server(|server| {
         let tip = server.branches[&main()].clone();
         let files = server.store.snapshot(&tip, &FolderPath::root()).unwrap();
         let kept = RepoPath::new("apps/keep.txt").unwrap();
@@ -469,16 +469,16 @@ fn a_removal_finds_its_document_although_discovery_knows_nothing() {
 }
 
 #[test]
-fn a_draft_of_a_target_that_was_made_anew_elsewhere_stays_out_of_the_new_folder() {
-    let mut scene = Scene::with_document();
+fn a_draft_of_a_recreated_target_is_not_written_to_its_new_folder() {
+    let mut fixture = Fixture::with_document();
     let old = target("apps");
     let moved = Arc::new(TargetConfig {
         folder: FolderPath::new("elsewhere").unwrap(),
         ..TargetConfig::clone(&old)
     });
-    let outcome = scene.run(request(&[&moved], vec![draft(1, &old, upsert("x", "2"))]));
+    let outcome = fixture.run(request(&[&moved], vec![draft(1, &old, upsert("x", "2"))]));
     assert_eq!(outcome.cycle_error, None);
-    scene.server(|server| {
+    fixture.server(|server| {
         assert_eq!(
             server.file("apps/team-a/configmaps/x.yaml"),
             document("x", "2", "# note")
@@ -488,28 +488,28 @@ fn a_draft_of_a_target_that_was_made_anew_elsewhere_stays_out_of_the_new_folder(
 
 #[test]
 fn nothing_is_written_while_the_parent_is_missing() {
-    let mut scene = Scene::new(Some("develop"));
+    let mut fixture = Fixture::new(Some("develop"));
     let apps = target("apps");
-    let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
+    let outcome = fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]));
     assert_eq!(
         outcome.cycle_error.unwrap().kind,
         PublicationErrorKind::ParentMissing
     );
     assert!(outcome.drafts.is_empty(), "the draft waits");
-    scene.server(|server| assert!(server.branches.is_empty()));
+    fixture.server(|server| assert!(server.branches.is_empty()));
 }
 
 #[test]
-fn what_the_branch_holds_already_makes_no_commit_and_is_proved() {
-    let mut scene = Scene::with_document();
+fn a_no_op_change_creates_no_commit_and_is_verified_by_a_fetch() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "1"))]));
+    let outcome = fixture.run(request(&[&apps], vec![draft(1, &apps, upsert("x", "1"))]));
     assert_eq!((outcome.cycle_error, outcome.published), (None, None));
     assert_eq!(outcome.base.unwrap().by, ProvedBy::Fetch);
-    scene.server(|server| assert_eq!(server.pushes, 0));
+    fixture.server(|server| assert_eq!(server.pushes, 0));
 }
 
-/// What is counted of cycles, and what it came to since it was last asked.
+/// The cycle metrics and their previous values.
 struct Counters {
     metrics: writer::metrics::BranchMetrics,
     registry: prometheus::Registry,
@@ -573,15 +573,15 @@ impl Counters {
 }
 
 #[test]
-fn each_change_loss_and_refusal_raises_its_counters_by_one_and_no_other() {
-    let mut scene = Scene::with_document();
+fn each_change_lost_race_and_refusal_increments_only_its_own_counters() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
     let mut counters = Counters::new();
     let mut id = 0;
-    let mut run = |scene: &mut Scene, change: Change| {
+    let mut run = |fixture: &mut Fixture, change: Change| {
         id += 1;
         let request = request(&[&apps], vec![draft(id, &apps, change)]);
-        let outcome = scene.run(request.clone());
+        let outcome = fixture.run(request.clone());
         counters.of(&request, &outcome)
     };
     const COMMITTED: [&str; 2] = [
@@ -598,30 +598,30 @@ fn each_change_loss_and_refusal_raises_its_counters_by_one_and_no_other() {
         all
     };
     assert_eq!(
-        run(&mut scene, upsert("x", "2")),
+        run(&mut fixture, upsert("x", "2")),
         with(&[
             "git_documents_total written +1",
             "git_fetches_total initial +1"
         ])
     );
     assert_eq!(
-        run(&mut scene, upsert("x", "2")),
+        run(&mut fixture, upsert("x", "2")),
         ["git_documents_total unchanged +1"]
     );
     assert_eq!(
-        run(&mut scene, upsert("new", "1")),
+        run(&mut fixture, upsert("new", "1")),
         with(&[
             "git_documents_total written +1",
             "placements_total builtin +1"
         ])
     );
     assert_eq!(
-        run(&mut scene, remove("new")),
+        run(&mut fixture, remove("new")),
         with(&["git_documents_total deleted_live +1"])
     );
-    scene.server(|server| server.next = Push::Loses("peer.txt", "1"));
+    fixture.server(|server| server.next = Push::Loses("peer.txt", "1"));
     assert_eq!(
-        run(&mut scene, upsert("x", "3")),
+        run(&mut fixture, upsert("x", "3")),
         with(&[
             "git_documents_total written +1",
             "git_fetches_total moved +1",
@@ -629,14 +629,14 @@ fn each_change_loss_and_refusal_raises_its_counters_by_one_and_no_other() {
         ])
     );
     assert_eq!(
-        run(&mut scene, secret("b3JjaGlk")),
+        run(&mut fixture, secret("b3JjaGlk")),
         [
             "git_commit_failures_total refused +1",
             "git_documents_total refused +1"
         ]
     );
-    scene.server(|server| server.next = Push::TakesInSilence);
-    let silent = run(&mut scene, upsert("x", "4"));
+    fixture.server(|server| server.next = Push::LosesResponse);
+    let silent = run(&mut fixture, upsert("x", "4"));
     assert_eq!(
         silent,
         [
@@ -645,17 +645,17 @@ fn each_change_loss_and_refusal_raises_its_counters_by_one_and_no_other() {
             "git_pushes_total failed +1"
         ]
     );
-    // Nothing is known here of the push that was never answered, so its commit is somebody else's.
-    scene.server(|server| server.commit("apps/kustomization.yaml", "crds: [x]\n"));
+    // The unanswered push is not in this request, so its commit counts as foreign.
+    fixture.server(|server| server.commit("apps/kustomization.yaml", "crds: [x]\n"));
     assert_eq!(
-        run(&mut scene, upsert("x", "5")),
+        run(&mut fixture, upsert("x", "5")),
         [
             "git_commit_failures_total refused +1",
             "git_fetches_total refresh +1"
         ]
     );
-    let request = request(&[&apps], vec![nothing_there(99, &apps)]);
-    let outcome = scene.run(request.clone());
+    let request = request(&[&apps], vec![empty_snapshot(99, &apps)]);
+    let outcome = fixture.run(request.clone());
     assert_eq!(
         counters.of(&request, &outcome),
         [
@@ -666,13 +666,13 @@ fn each_change_loss_and_refusal_raises_its_counters_by_one_and_no_other() {
 }
 
 #[test]
-fn a_new_file_is_counted_with_its_entry_and_one_without_a_place_as_refused() {
-    let mut scene = Scene::with_document();
+fn placement_metrics_count_new_files_entries_and_refusals() {
+    let mut fixture = Fixture::with_document();
     let (apps, mut counters) = (target("apps"), Counters::new());
     let mut create = |(file, text): (&str, &str), id, name| {
-        scene.server(|server| server.commit(file, text));
+        fixture.server(|server| server.commit(file, text));
         let request = request(&[&apps], vec![draft(id, &apps, upsert(name, "1"))]);
-        let mut grown = counters.of(&request, &scene.run(request.clone()));
+        let mut grown = counters.of(&request, &fixture.run(request.clone()));
         grown.retain(|series| series.starts_with("placement"));
         grown
     };
@@ -694,8 +694,8 @@ fn a_new_file_is_counted_with_its_entry_and_one_without_a_place_as_refused() {
     );
 }
 
-/// A snapshot of a collection that holds nothing.
-fn nothing_there(id: u64, target: &Arc<TargetConfig>) -> Arc<Draft> {
+/// Returns a snapshot of an empty collection.
+fn empty_snapshot(id: u64, target: &Arc<TargetConfig>) -> Arc<Draft> {
     let window = draft(id, target, upsert("x", "1"));
     let DraftKind::Window { entries, .. } = &window.kind else {
         unreachable!("a window was asked for")
@@ -740,7 +740,7 @@ fn secret(value: &str) -> Change {
 #[test]
 fn a_secret_is_encrypted_also_on_the_commit_of_somebody_else_and_refused_without_keys() {
     const PATH: &str = "apps/team-a/secrets/db.sops.yaml";
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
     let ours = NewIdentity::generate();
     let encryption = Encryption {
@@ -748,11 +748,11 @@ fn a_secret_is_encrypted_also_on_the_commit_of_somebody_else_and_refused_without
         identities: Arc::new(ours.identities()),
         fingerprint_key: None,
     };
-    *scene.keyring.0.lock().unwrap() = Some(Arc::new(encryption));
-    scene.server(|server| server.next = Push::Loses("other/x.txt", "theirs"));
-    let outcome = scene.run(request(&[&apps], vec![draft(1, &apps, secret("b3JjaGlk"))]));
+    *fixture.keyring.0.lock().unwrap() = Some(Arc::new(encryption));
+    fixture.server(|server| server.next = Push::Loses("other/x.txt", "theirs"));
+    let outcome = fixture.run(request(&[&apps], vec![draft(1, &apps, secret("b3JjaGlk"))]));
     assert_eq!(outcome.cycle_error, None);
-    let text = scene.server(|server| server.file(PATH));
+    let text = fixture.server(|server| server.file(PATH));
     assert!(
         text.contains("ENC[AES256_GCM") && !text.contains("b3JjaGlk"),
         "{text}"
@@ -765,8 +765,8 @@ fn a_secret_is_encrypted_also_on_the_commit_of_somebody_else_and_refused_without
     let open = document.open(&ours.identities()).unwrap();
     assert_eq!(open.plaintext().expose()["data"]["password"], "b3JjaGlk");
 
-    *scene.keyring.0.lock().unwrap() = None;
-    let outcome = scene.run(request(&[&apps], vec![draft(2, &apps, secret("bmV3"))]));
+    *fixture.keyring.0.lock().unwrap() = None;
+    let outcome = fixture.run(request(&[&apps], vec![draft(2, &apps, secret("bmV3"))]));
     let DraftResult::Classified(verdict) = &outcome.drafts[0].result else {
         panic!("{:?}", outcome.drafts);
     };
@@ -777,14 +777,14 @@ fn a_secret_is_encrypted_also_on_the_commit_of_somebody_else_and_refused_without
         .map(|refusal| refusal.code)
         .collect();
     assert_eq!(codes, [RefusalCode::EncryptionNotConfigured]);
-    assert_eq!(scene.server(|server| server.file(PATH)), text);
+    assert_eq!(fixture.server(|server| server.file(PATH)), text);
 }
 
 #[test]
-fn what_a_first_lost_race_refuses_is_told_although_a_second_one_follows() {
-    let mut scene = Scene::with_document();
+fn a_refusal_after_one_lost_race_is_still_reported_after_a_second() {
+    let mut fixture = Fixture::with_document();
     let other = "apps/team-a/configmaps/other.yaml";
-    scene.server(|server| server.commit(other, &document("other", "1", "# note")));
+    fixture.server(|server| server.commit(other, &document("other", "1", "# note")));
     let apps = target("apps");
     let mut both = (*draft(1, &apps, upsert("x", "2"))).clone();
     let more = draft(2, &apps, upsert("other", "2"));
@@ -799,7 +799,7 @@ fn what_a_first_lost_race_refuses_is_told_although_a_second_one_follows() {
     }
     let mut decide = request(&[&apps], vec![Arc::new(both)]);
     decide.publish = false;
-    let decided = scene.run(decide);
+    let decided = fixture.run(decide);
     let DraftResult::Classified(verdict) = &decided.drafts[0].result else {
         panic!("{decided:?}");
     };
@@ -807,14 +807,14 @@ fn what_a_first_lost_race_refuses_is_told_although_a_second_one_follows() {
 
     // Another version of the kind, which is not edited; then somebody pushes once more before we do.
     let changed = document("other", "1", "# note").replace("apiVersion: v1", "apiVersion: v2");
-    scene.server(|server| {
+    fixture.server(|server| {
         server.commit(other, &changed);
         server.next = Push::Loses("peer.txt", "hello\n");
     });
     let mut publish = request(&[&apps], Vec::new());
     publish.pending = vec![Arc::new(write)];
     let mut counters = Counters::new();
-    let outcome = scene.run(publish.clone());
+    let outcome = fixture.run(publish.clone());
     assert_eq!(outcome.cycle_error, None);
     let grown = counters.of(&publish, &outcome);
     assert!(
@@ -832,27 +832,27 @@ fn what_a_first_lost_race_refuses_is_told_although_a_second_one_follows() {
     assert_eq!(refused.len(), 1, "{replay:?}");
     assert_eq!(refused[0].as_ref().unwrap().name.as_str(), "other");
     assert_eq!(replay.write.as_ref().unwrap().objects.len(), 1);
-    scene.server(|server| assert_eq!(server.file(other), changed));
+    fixture.server(|server| assert_eq!(server.file(other), changed));
 }
 
 #[test]
-fn a_write_that_a_newer_tip_refuses_is_counted_as_a_fresh_one_is() {
-    let mut scene = Scene::with_document();
+fn a_refusal_on_replay_is_counted_like_a_first_refusal() {
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
     let mut decide = request(&[&apps], vec![draft(1, &apps, upsert("x", "2"))]);
     decide.publish = false;
-    let decided = scene.run(decide);
+    let decided = fixture.run(decide);
     let DraftResult::Classified(verdict) = &decided.drafts[0].result else {
         panic!("{decided:?}");
     };
     let write = verdict.write.clone().unwrap();
     // Another version of the kind, which is not edited.
     let changed = document("x", "1", "# note").replace("apiVersion: v1", "apiVersion: v2");
-    scene.server(|server| server.commit("apps/team-a/configmaps/x.yaml", &changed));
+    fixture.server(|server| server.commit("apps/team-a/configmaps/x.yaml", &changed));
     let mut publish = request(&[&apps], Vec::new());
     publish.pending = vec![Arc::new(write)];
     publish.ls_remote = true;
-    let outcome = scene.run(publish.clone());
+    let outcome = fixture.run(publish.clone());
     assert!(outcome.replayed[0].write.is_none(), "{outcome:?}");
     let grown = Counters::new().of(&publish, &outcome);
     for counted in [

@@ -7,13 +7,13 @@ use super::*;
 
 const X: &str = "apps/team-a/configmaps/x.yaml";
 
-fn write(scene: &mut Scene, change: Change, recovered: Option<Recovered>) -> usize {
+fn write(fixture: &mut Fixture, change: Change, recovered: Option<Recovered>) -> usize {
     let apps = target("apps");
     let mut draft = draft(1, &apps, change);
     if let DraftKind::Window { entries, .. } = &mut Arc::make_mut(&mut draft).kind {
         entries[0].recovered = recovered;
     }
-    let outcome = scene.run(request(&[&apps], vec![draft]));
+    let outcome = fixture.run(request(&[&apps], vec![draft]));
     assert_eq!(outcome.cycle_error, None);
     let DraftResult::Classified(verdict) = &outcome.drafts[0].result else {
         panic!("{:?}", outcome.drafts);
@@ -22,13 +22,13 @@ fn write(scene: &mut Scene, change: Change, recovered: Option<Recovered>) -> usi
 }
 
 /// Returns whether a new process removes the document, after `meanwhile` has happened since the checkpoint.
-fn is_removed(meanwhile: impl FnOnce(&mut Scene)) -> bool {
-    let mut scene = Scene::with_document();
-    let since = scene.server(|server| server.branches.get(&main()).cloned());
-    meanwhile(&mut scene);
-    scene.begin_anew();
-    let retained = write(&mut scene, remove("x"), Some(Recovered { since }));
-    let is_kept = scene.server(|server| server.has_file(X));
+fn is_removed(meanwhile: impl FnOnce(&mut Fixture)) -> bool {
+    let mut fixture = Fixture::with_document();
+    let since = fixture.server(|server| server.branches.get(&main()).cloned());
+    meanwhile(&mut fixture);
+    fixture.restart_empty();
+    let retained = write(&mut fixture, remove("x"), Some(Recovered { since }));
+    let is_kept = fixture.server(|server| server.has_file(X));
     assert_eq!(retained, usize::from(is_kept));
     !is_kept
 }
@@ -36,31 +36,31 @@ fn is_removed(meanwhile: impl FnOnce(&mut Scene)) -> bool {
 #[test]
 fn our_own_commits_and_those_of_other_documents_do_not_keep_a_document() {
     assert!(is_removed(|_| {}));
-    assert!(is_removed(|scene| {
-        write(scene, upsert("x", "2"), None);
-        scene.server(|server| server.commit("apps/z.yaml", &document("z", "1", "")));
-        write(scene, upsert("x", "3"), None);
+    assert!(is_removed(|fixture| {
+        write(fixture, upsert("x", "2"), None);
+        fixture.server(|server| server.commit("apps/z.yaml", &document("z", "1", "")));
+        write(fixture, upsert("x", "3"), None);
     }));
 }
 
 #[test]
 fn a_document_that_somebody_else_changed_or_restored_is_kept() {
-    assert!(!is_removed(|scene| drop(scene.server(|server| {
+    assert!(!is_removed(|fixture| drop(fixture.server(|server| {
         server.commit(X, &document("x", "2", "# note"))
     }))));
-    assert!(!is_removed(|scene| {
-        write(scene, remove("x"), None);
-        scene.server(|server| server.commit(X, &document("x", "1", "# note")));
+    assert!(!is_removed(|fixture| {
+        write(fixture, remove("x"), None);
+        fixture.server(|server| server.commit(X, &document("x", "1", "# note")));
     }));
 }
 
 #[test]
 fn a_document_is_kept_after_a_forced_push() {
-    assert!(!is_removed(|scene| {
-        scene.server(|server| {
+    assert!(!is_removed(|fixture| {
+        fixture.server(|server| {
             server.branches.clear();
             server.commit("README.md", "a new history");
         });
-        write(scene, upsert("x", "1"), None);
+        write(fixture, upsert("x", "1"), None);
     }));
 }

@@ -39,12 +39,12 @@ fn save(target: &TargetConfig, commit_empty: bool) -> SaveWrite {
 
 /// Saves `x = 2` on a trusted base, and returns the result and the write.
 fn run(
-    scene: &mut Scene,
+    fixture: &mut Fixture,
     target: &Arc<TargetConfig>,
     commit_empty: bool,
 ) -> (SaveResult, Option<PendingWrite>) {
     let mut save = save(target, commit_empty);
-    let outcome = scene.run(CycleRequest {
+    let outcome = fixture.run(CycleRequest {
         trusted: true,
         saves: vec![save.clone()],
         ..request(&[target], vec![draft(1, target, upsert("x", "2"))])
@@ -63,10 +63,10 @@ fn run(
 #[test]
 fn a_save_that_a_racing_push_made_redundant_is_empty_or_no_commit() {
     for commit_empty in [false, true] {
-        let mut scene = Scene::with_document();
+        let mut fixture = Fixture::with_document();
         let same = document("x", "2", "# note").leak();
-        scene.server(|server| server.next = Push::Loses("apps/team-a/configmaps/x.yaml", same));
-        let (result, write) = run(&mut scene, &target("apps"), commit_empty);
+        fixture.server(|server| server.next = Push::Loses("apps/team-a/configmaps/x.yaml", same));
+        let (result, write) = run(&mut fixture, &target("apps"), commit_empty);
         assert_eq!(result, SaveResult::AlreadyPresent);
         let message = write.map(|write| write.message);
         assert_eq!(message.as_deref(), commit_empty.then_some(MESSAGE));
@@ -75,19 +75,19 @@ fn a_save_that_a_racing_push_made_redundant_is_empty_or_no_commit() {
 
 #[test]
 fn a_save_that_matches_only_the_cached_tip_is_committed() {
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let apps = target("apps");
-    run(&mut scene, &apps, true);
+    run(&mut fixture, &apps, true);
     let reverted = document("x", "1", "# note");
-    scene.server(|server| server.commit("apps/team-a/configmaps/x.yaml", &reverted));
-    assert_eq!(run(&mut scene, &apps, true).0, SaveResult::Committed);
+    fixture.server(|server| server.commit("apps/team-a/configmaps/x.yaml", &reverted));
+    assert_eq!(run(&mut fixture, &apps, true).0, SaveResult::Committed);
 }
 
 #[test]
 fn a_refused_save_fails_and_makes_no_empty_commit() {
-    let mut scene = Scene::with_document();
-    scene.server(|server| server.commit("apps/values.yaml", "replicas: 1\n"));
-    let (result, write) = run(&mut scene, &target("apps"), true);
+    let mut fixture = Fixture::with_document();
+    fixture.server(|server| server.commit("apps/values.yaml", "replicas: 1\n"));
+    let (result, write) = run(&mut fixture, &target("apps"), true);
     assert!(
         matches!(&result, SaveResult::Failed(cause) if cause.contains("values.yaml")),
         "{result:?}"
@@ -110,7 +110,7 @@ fn the_request_template_frames_the_message_and_never_drops_it() {
             wording: MessageTemplates::try_from(sources).unwrap(),
             ..TargetConfig::clone(&target("apps"))
         });
-        let write = run(&mut Scene::with_document(), &apps, false).1.unwrap();
+        let write = run(&mut Fixture::with_document(), &apps, false).1.unwrap();
         assert_eq!(
             (&*write.message, write.message_fell_back),
             (message, fell_back)

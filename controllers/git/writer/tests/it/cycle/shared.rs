@@ -50,7 +50,7 @@ fn live(data: &Value) -> DesiredObject {
     sanitize(&live).unwrap().with_ownership(&ownership)
 }
 
-fn publish_snapshot(scene: &mut Scene, objects: Vec<DesiredObject>, base: Option<CommitId>) {
+fn publish_snapshot(fixture: &mut Fixture, objects: Vec<DesiredObject>, base: Option<CommitId>) {
     let apps = shared();
     let window = draft(1, &apps, remove("x"));
     let snapshot = Snapshot {
@@ -77,7 +77,7 @@ fn publish_snapshot(scene: &mut Scene, objects: Vec<DesiredObject>, base: Option
         ..Draft::clone(&window)
     };
     assert_eq!(
-        scene
+        fixture
             .run(request(&[&apps], vec![Arc::new(draft)]))
             .cycle_error,
         None
@@ -86,30 +86,30 @@ fn publish_snapshot(scene: &mut Scene, objects: Vec<DesiredObject>, base: Option
 
 #[test]
 fn an_edit_keeps_the_other_fields_of_a_commit_that_wins_the_race() {
-    let (mut scene, apps) = (Scene::with_document(), shared());
+    let (mut fixture, apps) = (Fixture::with_document(), shared());
     let theirs = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: x\n  namespace: team-a\ndata:\n  value: ${V}\n";
-    scene.server(|server| server.next = Push::Loses(X, theirs));
+    fixture.server(|server| server.next = Push::Loses(X, theirs));
     let fields = vec![FieldPath::of_keys(&["data", "mine"])];
     let change = Change::Upsert {
         object: Arc::new(live(&json!({"value": "1", "mine": "a"})).restricted_to(Some(fields))),
         operation: Operation::Update,
     };
     assert_eq!(
-        scene
+        fixture
             .run(request(&[&apps], vec![draft(1, &apps, change)]))
             .lost_races,
         1
     );
-    let written = scene.server(|server| server.file(X));
+    let written = fixture.server(|server| server.file(X));
     assert_eq!(written.replace("  mine: a\n", ""), theirs);
     assert_ne!(written, theirs);
 }
 
 #[test]
 fn a_snapshot_writes_users_edits_and_keeps_commits_that_were_applied_or_not() {
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let path = |name: &str| format!("apps/{name}.yaml");
-    let base = scene.server(|server| {
+    let base = fixture.server(|server| {
         server.commit(&path("deleted"), &document("deleted", "1", ""));
         // The applier creates it after the snapshot.
         server.commit(&path("late"), &document("late", "1", ""));
@@ -121,13 +121,13 @@ fn a_snapshot_writes_users_edits_and_keeps_commits_that_were_applied_or_not() {
         base
     });
     publish_snapshot(
-        &mut scene,
+        &mut fixture,
         vec![live(&json!({"value": "2", "mine": "a"}))],
         Some(base),
     );
-    let x = scene.server(|server| server.file(X));
+    let x = fixture.server(|server| server.file(X));
     assert!(x.contains("value: \"3\"") && x.contains("mine: a"), "{x}");
-    let exists = |name| scene.server(|server| server.has_file(&path(name)));
+    let exists = |name| fixture.server(|server| server.has_file(&path(name)));
     assert_eq!(
         ["deleted", "restored", "new", "late"].map(exists),
         [false, true, true, true]
@@ -136,22 +136,22 @@ fn a_snapshot_writes_users_edits_and_keeps_commits_that_were_applied_or_not() {
 
 #[test]
 fn an_empty_folder_gets_a_commit_so_that_it_can_be_applied() {
-    let mut scene = Scene::new(None);
-    scene.server(|server| server.commit("README.md", "root"));
-    publish_snapshot(&mut scene, Vec::new(), None);
-    assert!(scene.server(|server| server.has_file("apps/README.md")));
+    let mut fixture = Fixture::new(None);
+    fixture.server(|server| server.commit("README.md", "root"));
+    publish_snapshot(&mut fixture, Vec::new(), None);
+    assert!(fixture.server(|server| server.has_file("apps/README.md")));
 }
 
 #[test]
-fn a_followed_commit_is_missed_after_a_forced_push() {
-    let mut scene = Scene::new(None);
+fn a_forced_push_that_drops_a_followed_commit_is_detected() {
+    let mut fixture = Fixture::new(None);
     let [kept, dropped] =
-        ["1", "2"].map(|text| scene.server(|server| server.commit("a.txt", text)));
-    scene.server(|server| {
+        ["1", "2"].map(|text| fixture.server(|server| server.commit("a.txt", text)));
+    fixture.server(|server| {
         server.branches.insert(main(), kept.clone());
         server.commit("a.txt", "3");
     });
-    let outcome = scene.run(CycleRequest {
+    let outcome = fixture.run(CycleRequest {
         history: HistoryQueries {
             followed: vec![kept.clone(), dropped.clone()],
             ..HistoryQueries::default()
@@ -162,7 +162,11 @@ fn a_followed_commit_is_missed_after_a_forced_push() {
 }
 
 /// Plans a user's change of the applier's `value`, and returns the reason of its refusal.
-fn edit_value(scene: &mut Scene, [old, new]: [&str; 2], folder: &SharedFolder) -> Option<String> {
+fn edit_value(
+    fixture: &mut Fixture,
+    [old, new]: [&str; 2],
+    folder: &SharedFolder,
+) -> Option<String> {
     let apps = shared();
     let [before, after] = [old, new].map(|value| live(&json!({"value": value})));
     let object = after.restricted_to(Some(vec![FieldPath::of_keys(&["data", "value"])]));
@@ -170,7 +174,7 @@ fn edit_value(scene: &mut Scene, [old, new]: [&str; 2], folder: &SharedFolder) -
         object: Arc::new(object.with_replaced(model::fields::replaced_values(&before, &after))),
         operation: Operation::Update,
     };
-    let mut outcome = scene.run(CycleRequest {
+    let mut outcome = fixture.run(CycleRequest {
         shared: [(apps.key.clone(), folder.clone())].into(),
         trusted: false,
         ..request(&[&apps], vec![draft(1, &apps, change)])
@@ -186,21 +190,21 @@ fn edit_value(scene: &mut Scene, [old, new]: [&str; 2], folder: &SharedFolder) -
 }
 
 #[test]
-fn a_value_of_the_applied_commit_may_be_edited_and_one_of_no_commit_may_not() {
-    let mut scene = Scene::with_document();
-    let applied = scene.server(|server| server.commit(X, &document("x", "1", "")));
-    scene.server(|server| server.commit(X, &document("x", "2", "")));
+fn only_a_live_value_that_matches_the_applied_commit_may_be_edited() {
+    let mut fixture = Fixture::with_document();
+    let applied = fixture.server(|server| server.commit(X, &document("x", "1", "")));
+    fixture.server(|server| server.commit(X, &document("x", "2", "")));
     let folder = SharedFolder {
         applied: vec![applied],
         ..SharedFolder::default()
     };
     assert_eq!(
-        edit_value(&mut scene, ["7", "8"], &folder).unwrap(),
+        edit_value(&mut fixture, ["7", "8"], &folder).unwrap(),
         "SuppliedByApplier"
     );
-    assert_eq!(edit_value(&mut scene, ["1", "3"], &folder), None);
+    assert_eq!(edit_value(&mut fixture, ["1", "3"], &folder), None);
     assert!(
-        scene
+        fixture
             .server(|server| server.file(X))
             .contains("value: \"3\"")
     );
@@ -208,47 +212,47 @@ fn a_value_of_the_applied_commit_may_be_edited_and_one_of_no_commit_may_not() {
 
 #[test]
 fn an_applied_object_gets_back_only_a_document_that_the_applied_commit_has() {
-    let mut scene = Scene::with_document();
-    let applied = scene.server(|server| server.commit(X, &document("x", "1", "")));
-    scene.server(|server| server.remove(X));
-    let removed = scene.server(|server| server.commit("a.txt", "1"));
+    let mut fixture = Fixture::with_document();
+    let applied = fixture.server(|server| server.commit(X, &document("x", "1", "")));
+    fixture.server(|server| server.remove(X));
+    let removed = fixture.server(|server| server.commit("a.txt", "1"));
     let [removed, applied] = [removed, applied].map(|commit| SharedFolder {
         applied: vec![commit],
         ..SharedFolder::default()
     });
     assert_eq!(
-        edit_value(&mut scene, ["1", "2"], &removed).unwrap(),
+        edit_value(&mut fixture, ["1", "2"], &removed).unwrap(),
         "AppliedElsewhere"
     );
-    assert_eq!(edit_value(&mut scene, ["1", "2"], &applied), None);
-    assert!(scene.server(|server| server.has_file(X)));
+    assert_eq!(edit_value(&mut fixture, ["1", "2"], &applied), None);
+    assert!(fixture.server(|server| server.has_file(X)));
 }
 
 #[test]
 fn a_removed_document_with_a_reference_does_not_return_with_the_secret() {
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let with_reference = document("x", "vault:kv/x#password", "");
-    let applied = scene.server(|server| server.commit(X, &with_reference));
-    scene.server(|server| server.remove(X));
+    let applied = fixture.server(|server| server.commit(X, &with_reference));
+    fixture.server(|server| server.remove(X));
     let folder = SharedFolder {
         applied: vec![applied],
         ..SharedFolder::default()
     };
-    let refusal = edit_value(&mut scene, ["hunter2", "hunter3"], &folder);
+    let refusal = edit_value(&mut fixture, ["hunter2", "hunter3"], &folder);
     assert_eq!(refusal.unwrap(), "AppliedElsewhere");
 }
 
 #[test]
 fn an_edit_that_waited_may_replace_a_value_of_any_commit_since() {
-    let mut scene = Scene::with_document();
+    let mut fixture = Fixture::with_document();
     let [base, _, applied] = ["1", "2", "3"]
-        .map(|value| scene.server(|server| server.commit(X, &document("x", value, ""))));
+        .map(|value| fixture.server(|server| server.commit(X, &document("x", value, ""))));
     let folder = SharedFolder {
         applied: vec![applied],
         backlog_base: Some(base),
         ..SharedFolder::default()
     };
     for old in ["1", "2"] {
-        assert_eq!(edit_value(&mut scene, [old, "4"], &folder), None);
+        assert_eq!(edit_value(&mut fixture, [old, "4"], &folder), None);
     }
 }

@@ -1,4 +1,4 @@
-//! A server whose faults can be chosen, and a workshop before it.
+//! A fake Git server with injected faults, and a `GitContext` that uses it.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,23 +22,23 @@ use writer::journal::{DeliveryNumber, Numbers};
 use writer::state::{Draft, DraftKind, WriteId};
 use writer::{BranchIdentity, CommitWindow, TargetConfig};
 
-/// What the server does with the next push.
+/// The server's handling of the next push.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Push {
-    Takes,
+    Accepts,
     /// The peer's file arrives first.
     Loses(&'static str, &'static str),
-    /// It takes the push and the answer is lost.
-    TakesInSilence,
-    /// It takes the push only when [`Server::catch_up`] is called, and never answers.
-    TakesLate,
-    /// It does not let the branch be moved.
+    /// Applies the push and loses the response.
+    LosesResponse,
+    /// Applies the push only in [`Server::catch_up`], and never responds.
+    AcceptsLate,
+    /// Rejects the ref update.
     Refuses,
-    /// It shows the branch to readers alone.
+    /// Advertises the branch for fetch but not for push.
     Hides,
 }
 
-/// A server: one branch, its objects, and what happens next.
+/// A fake Git server.
 pub(crate) struct Server {
     pub store: Store,
     packs: Vec<Pack>,
@@ -51,11 +51,11 @@ pub(crate) struct Server {
     pub banned: Option<&'static str>,
     /// Pushes that wait for [`Server::catch_up`].
     late: Vec<PushRequest>,
-    /// Whether each push was to end with its cycle.
+    /// Whether each push had a cycle deadline.
     pub ends: Vec<bool>,
-    /// By when calls have to end.
+    /// The current cycle deadline.
     end_by: Option<Instant>,
-    /// How many more fetches it serves; nothing where it serves all.
+    /// The number of fetches that still succeed; `None` for no limit.
     pub fetches: Option<usize>,
     _folder: TempDir,
 }
@@ -65,7 +65,7 @@ impl Server {
         self.change(path, Some(content))
     }
 
-    /// Commits that a file goes, if it is there.
+    /// Commits the removal of a file, if it exists.
     pub(crate) fn remove(&mut self, path: &str) {
         let tip = self.branches.get(&main()).cloned();
         let snapshot = tip.map(|tip| self.store.snapshot(&tip, &FolderPath::root()).unwrap());
@@ -98,7 +98,7 @@ impl Server {
         commit
     }
 
-    /// Takes what waits, as far as the branch is where it was then.
+    /// Applies the delayed pushes whose expected tip still matches.
     pub(crate) fn catch_up(&mut self) {
         for request in std::mem::take(&mut self.late) {
             if self.branches.get(&request.branch) == request.expected.as_ref() {
@@ -145,9 +145,9 @@ impl Server {
 }
 
 #[derive(Clone)]
-pub(crate) struct Line(pub Arc<Mutex<Server>>);
+pub(crate) struct FakeRemote(pub Arc<Mutex<Server>>);
 
-impl Remote for Line {
+impl Remote for FakeRemote {
     fn ls_remote(&mut self) -> Result<Advertisement, RemoteError> {
         let server = self.0.lock().unwrap();
         Ok(Advertisement {
@@ -202,7 +202,7 @@ impl Remote for Line {
         server.pushes += 1;
         let ends = server.end_by.is_some();
         server.ends.push(ends);
-        let next = std::mem::replace(&mut server.next, Push::Takes);
+        let next = std::mem::replace(&mut server.next, Push::Accepts);
         if let Push::Loses(path, content) = next {
             server.commit(path, content);
         }
@@ -231,12 +231,12 @@ impl Remote for Line {
                 advertisement: self.ls_remote().unwrap(),
             };
         }
-        if next == Push::TakesLate {
+        if next == Push::AcceptsLate {
             server.late.push(request.clone());
         } else {
             server.take(request);
         }
-        if matches!(next, Push::TakesInSilence | Push::TakesLate) {
+        if matches!(next, Push::LosesResponse | Push::AcceptsLate) {
             let cause = RemoteError::Protocol {
                 detail: "the answer was cut".to_owned(),
             };
@@ -275,15 +275,15 @@ impl Catalogs for NoCatalog {
     }
 }
 
-/// What commits are signed with, or why they cannot be.
+/// The signing key, or the error of loading it.
 pub(crate) type Signing = Option<Result<Arc<SigningKey>, String>>;
 
-/// The same keys for every target, and they can be taken away.
+/// Replaceable keys, shared by all targets.
 #[derive(Clone, Default)]
 pub(crate) struct Keys(
     pub Arc<Mutex<Option<Arc<Encryption>>>>,
     pub Arc<Mutex<Signing>>,
-    /// How often somebody asked for keys to plan with.
+    /// The number of encryption key lookups.
     Arc<AtomicUsize>,
 );
 
@@ -305,15 +305,15 @@ impl Keyring for Keys {
     }
 }
 
-/// A workshop before a server.
-pub(crate) struct Scene {
-    pub line: Line,
+/// A `GitContext` and its fake server.
+pub(crate) struct Fixture {
+    pub line: FakeRemote,
     pub keyring: Keys,
     pub git_context: GitContext,
     pub folder: TempDir,
 }
 
-impl Scene {
+impl Fixture {
     pub(crate) fn new(parent: Option<&str>) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let server_folder = tempfile::tempdir().unwrap();
@@ -323,7 +323,7 @@ impl Scene {
             store,
             packs: Vec::new(),
             branches: BTreeMap::new(),
-            next: Push::Takes,
+            next: Push::Accepts,
             pushes: 0,
             outruns: usize::MAX,
             banned: None,
@@ -333,7 +333,7 @@ impl Scene {
             fetches: None,
             _folder: server_folder,
         };
-        let line = Line(Arc::new(Mutex::new(server)));
+        let line = FakeRemote(Arc::new(Mutex::new(server)));
         let identity = identity(parent);
         let remote: Box<dyn Remote> = Box::new(line.clone());
         let keyring = Keys::default();
@@ -352,17 +352,17 @@ impl Scene {
         }
     }
 
-    /// Begins with a new job and an empty local store, which knows nothing of what was made before.
-    pub(crate) fn begin_anew(&mut self) {
-        self.begin_with("anew");
+    /// Restarts with an empty local store.
+    pub(crate) fn restart_empty(&mut self) {
+        self.restart_with("anew");
     }
 
-    /// Begins with a new job and the local store that is there, as another process does.
-    pub(crate) fn start_again(&mut self) {
-        self.begin_with("store");
+    /// Restarts with the existing local store.
+    pub(crate) fn restart(&mut self) {
+        self.restart_with("store");
     }
 
-    fn begin_with(&mut self, store: &str) {
+    fn restart_with(&mut self, store: &str) {
         let remote: Box<dyn Remote> = Box::new(self.line.clone());
         self.git_context = GitContext::new(
             identity(None),
@@ -373,16 +373,16 @@ impl Scene {
         );
     }
 
-    /// A scene whose branch holds one document of the target `apps`.
+    /// Returns a fixture whose branch has one document of the target `apps`.
     pub(crate) fn with_document() -> Self {
-        let scene = Self::new(None);
-        scene.server(|server| {
+        let fixture = Self::new(None);
+        fixture.server(|server| {
             server.commit(
                 "apps/team-a/configmaps/x.yaml",
                 &document("x", "1", "# note"),
             )
         });
-        scene
+        fixture
     }
 
     pub(crate) fn server<T>(&self, act: impl FnOnce(&mut Server) -> T) -> T {

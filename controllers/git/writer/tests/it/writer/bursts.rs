@@ -5,7 +5,7 @@ use testkit::{GitServer, Workbench};
 use crate::writer::history;
 use crate::writer::support::{Directories, Edit, Writer};
 
-/// Hands the edits over, one person after the other without a pause, and returns what the history says.
+/// Offers each author's edits without pauses, and returns the edits in the Git history.
 fn published(by_person: Vec<Vec<Edit>>) -> Vec<Edit> {
     let server = GitServer::start().unwrap();
     server
@@ -15,13 +15,13 @@ fn published(by_person: Vec<Vec<Edit>>) -> Vec<Edit> {
         .unwrap();
     let bench = Workbench::new("bursts").unwrap();
     let url = server.url("platform");
-    let places = Directories {
+    let dirs = Directories {
         data: bench.folder(),
         url: &url,
     };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
-        let writer = Writer::start(&places).await;
+        let writer = Writer::start(&dirs).await;
         let mut people = tokio::task::JoinSet::new();
         for edits in by_person {
             let handle = writer.handle.clone();

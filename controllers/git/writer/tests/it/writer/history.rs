@@ -1,10 +1,10 @@
-//! What a fresh clone says about the edits.
+//! Reads the edits back from a fresh clone.
 
 use testkit::GitServer;
 
 use crate::writer::support::Edit;
 
-/// Returns the edit of each commit, oldest first; panics at a commit that is none. The clone is checked by real git.
+/// Returns the edit of each commit, oldest first, from a clone that `git` verifies. Panics on other commits.
 pub(crate) fn edits(server: &GitServer, repository: &str) -> Vec<Edit> {
     let clone = server.clone(repository).unwrap();
     clone.fsck().unwrap();

@@ -1,4 +1,4 @@
-//! Branch writers of one host wait for each other before they speak with it, and take changes in meanwhile.
+//! Branch writers share a host's permits, and accept changes while they wait for one.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::writer::history;
 use crate::writer::support::{Directories, Edit, Writer};
 
 #[test]
-fn a_writer_without_a_turn_accepts_changes_and_asks_the_host_nothing() {
+fn a_writer_without_a_permit_accepts_changes_and_sends_no_request() {
     let server = GitServer::start().unwrap();
     server
         .create_repository("platform")
@@ -19,7 +19,7 @@ fn a_writer_without_a_turn_accepts_changes_and_asks_the_host_nothing() {
         .unwrap();
     let bench = Workbench::new("turns").unwrap();
     let url = server.url("platform");
-    let places = Directories {
+    let dirs = Directories {
         data: bench.folder(),
         url: &url,
     };
@@ -28,7 +28,7 @@ fn a_writer_without_a_turn_accepts_changes_and_asks_the_host_nothing() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         let others = at_host.wait().await;
-        let writer = Writer::start_among(&places, &host_limiter).await;
+        let writer = Writer::start_with_limiter(&dirs, &host_limiter).await;
         for number in 1..=3 {
             let edit = Edit::new("alice", "x", number);
             writer.handle.offer(edit.delivery()).await.unwrap();

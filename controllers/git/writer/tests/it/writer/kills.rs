@@ -1,4 +1,4 @@
-//! kill -9 at random moments, and what a fresh clone says afterwards.
+//! Kills a branch writer at random times and checks the Git history afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
@@ -12,21 +12,21 @@ use testkit::{GitServer, Workbench, wait};
 use crate::writer::history;
 use crate::writer::support::{Directories, Edit, Writer};
 
-/// Set in the process that is killed: the data folder, the address of the repository, and the first number of each person.
+/// Set only in the child process: the data directory, the repository URL and each author's first edit number.
 pub(crate) const ROLE: &str = "BRANCH_WRITER_PROCESS";
-/// How often it is killed unless `JOURNAL_KILLS` says another number.
+/// The default for `JOURNAL_KILLS`.
 const KILLS: u64 = 15;
 /// How many edits each person makes in quick succession after a start.
 const BURST: u32 = 25;
 const PEOPLE: [&str; 2] = ["alice", "bob"];
-/// Numbers of each person begin at a multiple of this, so that no two edits have the same.
-const APART: u64 = 1_000_000;
+/// The distance between the authors' ranges of edit numbers.
+const NUMBER_STRIDE: u64 = 1_000_000;
 
 fn from_environment(name: &str, otherwise: u64) -> u64 {
     std::env::var(name).map_or(otherwise, |text| text.parse().unwrap())
 }
 
-/// A small generator: the same seed gives the same moments.
+/// A seeded generator of kill times.
 struct Rng(u64);
 
 impl Rng {
@@ -39,8 +39,7 @@ impl Rng {
     }
 }
 
-/// The process that is killed. It tells on its standard output of each edit that it hands over and of each that was
-/// accepted. A run of the tests that is not such a process returns at once.
+/// The child process. It prints each edit when it is offered and when it is accepted.
 #[test]
 fn writer_process() {
     let Ok(role) = std::env::var(ROLE) else {
@@ -49,13 +48,13 @@ fn writer_process() {
     let [data, url, first @ ..] = &role.split(' ').collect::<Vec<_>>()[..] else {
         panic!("{role}")
     };
-    let places = Directories {
+    let dirs = Directories {
         data: Path::new(data),
         url,
     };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
-        let writer = Writer::start(&places).await;
+        let writer = Writer::start(&dirs).await;
         let mut people = tokio::task::JoinSet::new();
         for (by, first) in PEOPLE.iter().zip(first) {
             let (handle, mut number) = (writer.handle.clone(), first.parse::<u64>().unwrap());
@@ -98,7 +97,7 @@ fn start(role: &str) -> (Child, mpsc::Receiver<String>) {
     (child, lines)
 }
 
-/// What became of the edits, as far as the process that made them told.
+/// The edits that the child processes reported.
 #[derive(Default)]
 struct Progress {
     handed: BTreeSet<(String, u64)>,
@@ -119,7 +118,7 @@ impl Progress {
 
     fn next(&self, by: &str, index: u64) -> u64 {
         let last = self.handed.iter().rfind(|(who, _)| who == by);
-        last.map_or((index + 1) * APART, |(_, number)| number + 1)
+        last.map_or((index + 1) * NUMBER_STRIDE, |(_, number)| number + 1)
     }
 }
 
@@ -149,7 +148,7 @@ fn after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
         while reported.accepted.len() < accepted + usize::try_from(wanted).unwrap() {
             reported.take(&lines.recv_timeout(Duration::from_secs(60)).unwrap());
         }
-        // Every other time it may publish first, so that a push is as often under way as just over.
+        // Half of the time, wait for a push, so that kills happen both during and after pushes.
         let before = repository.branch("main");
         if rng.below(2) == 0 {
             wait::until("a push", wait::GENEROUS, || {
@@ -158,18 +157,18 @@ fn after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
             .unwrap();
             published += 1;
         }
-        // Into the middle of whatever it does by then.
+        // Kill at a random point.
         std::thread::sleep(Duration::from_millis(rng.below(60)));
         child.kill().unwrap();
         child.wait().unwrap();
         while let Ok(line) = lines.recv() {
             reported.take(&line);
         }
-        let places = Directories {
+        let dirs = Directories {
             data: &data,
             url: &url,
         };
-        recovered += places.journal().recover().deliveries.len();
+        recovered += dirs.journal().recover().deliveries.len();
     }
     finish(&data, &url);
     classify(&reported, &history::edits(&server, "platform"));
@@ -182,7 +181,7 @@ fn after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
     assert!(published > 0, "nothing was published between the kills");
 }
 
-/// Lets a writer publish what is left, and looks into the journal.
+/// Publishes the remaining writes and asserts that the journal is empty.
 fn finish(data: &Path, url: &str) {
     let (mut child, lines) = start(&format!("{} {url}", data.display()));
     let last = lines.iter().find(|line| line.starts_with("unpublished"));

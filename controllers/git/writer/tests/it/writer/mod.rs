@@ -1,4 +1,4 @@
-//! A branch writer with its local store and its journal, before a real Git server.
+//! A branch writer with its local store and journal, against a real Git server.
 
 #![allow(
     clippy::unwrap_used,

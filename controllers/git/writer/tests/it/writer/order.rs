@@ -1,4 +1,4 @@
-//! What is accepted is on the disk first, and a disk that fails holds nothing up.
+//! Changes are journaled before they are acknowledged, and a failing disk does not block mirroring.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
@@ -13,7 +13,7 @@ use writer::journal::{
 use writer::shell::{Clock, Dependencies, SystemClock};
 
 use crate::writer::history;
-use crate::writer::support::{Directories, Edit, Writer, around};
+use crate::writer::support::{Directories, Edit, Writer, dependencies};
 
 /// A journal file that calls a hook with each update before it is written.
 struct Hooked<F>(FileStore, F);
@@ -36,18 +36,18 @@ impl<F: FnMut(&Update) -> Result<(), JournalError> + Send + 'static> Store for H
 
 /// Returns a journal that waits for a permit before it stores changes, and notes how many they were.
 fn slow(
-    places: &Directories<'_>,
-    may_go_on: mpsc::Receiver<()>,
+    dirs: &Directories<'_>,
+    resumed: mpsc::Receiver<()>,
     synced: Arc<Mutex<Vec<usize>>>,
 ) -> Journal {
-    places.journal_in(Hooked(places.store(), move |update: &Update| {
+    dirs.journal_in(Hooked(dirs.store(), move |update: &Update| {
         let added = update.added.iter();
         let count = added
             .filter(|(id, _)| matches!(id, RecordId::Write(_)))
             .count();
         if count > 0 {
-            // Whoever lets it go on may have gone, at the end.
-            let _gone = may_go_on.recv();
+            // The sender may be dropped at the end of the test.
+            let _gone = resumed.recv();
             synced.lock().unwrap().push(count);
         }
         Ok(())
@@ -55,14 +55,14 @@ fn slow(
 }
 
 #[test]
-fn nobody_is_told_accepted_before_the_disk_has_it_and_who_waits_shares_one_sync() {
-    with_places(|server, places| async move {
+fn changes_are_acknowledged_after_the_sync_and_concurrent_ones_share_it() {
+    with_dirs(|server, dirs| async move {
         let _runs_meanwhile = server;
-        let (go_on, may_go_on) = mpsc::channel();
+        let (resume, resumed) = mpsc::channel();
         let synced = Arc::new(Mutex::new(Vec::new()));
-        let journal = slow(&places, may_go_on, Arc::clone(&synced));
+        let journal = slow(&dirs, resumed, Arc::clone(&synced));
         let clock = Arc::new(SystemClock::start());
-        let writer = Writer::start_with(&places, journal, clock).await;
+        let writer = Writer::start_with(&dirs, journal, clock).await;
         let reported = Arc::new(AtomicU64::new(0));
         let mut people = tokio::task::JoinSet::new();
         let mut offer = |number| {
@@ -88,15 +88,15 @@ fn nobody_is_told_accepted_before_the_disk_has_it_and_who_waits_shares_one_sync(
         settle().await;
         assert_eq!(reported.load(Ordering::SeqCst), 0, "nothing is on the disk");
         assert!(writer.view.now().window.is_none() && writer.view.now().queued == 0);
-        go_on.send(()).unwrap();
-        go_on.send(()).unwrap();
+        resume.send(()).unwrap();
+        resume.send(()).unwrap();
         people.join_all().await;
         assert_eq!(*synced.lock().unwrap(), [1, 20]);
         assert_eq!(writer.stop().await, 0);
     });
 }
 
-/// Lets everything that can go on do so.
+/// Lets the other tasks run.
 async fn settle() {
     for _ in 0..200 {
         tokio::task::yield_now().await;
@@ -104,13 +104,13 @@ async fn settle() {
     }
 }
 
-/// A clock that can be put forward.
-struct Ahead {
+/// A clock with an adjustable offset.
+struct OffsetClock {
     clock: SystemClock,
     by: AtomicU64,
 }
 
-impl Ahead {
+impl OffsetClock {
     fn start() -> Arc<Self> {
         Arc::new(Self {
             clock: SystemClock::start(),
@@ -119,25 +119,25 @@ impl Ahead {
     }
 }
 
-impl Clock for Ahead {
+impl Clock for OffsetClock {
     fn now(&self) -> Now {
         self.clock.now().after(self.by.load(Ordering::SeqCst))
     }
 }
 
 #[test]
-fn changes_are_mirrored_while_the_store_fails_and_healthy_means_that_it_has_all_unpushed_ones() {
-    with_places(|server, places| async move {
+fn changes_are_mirrored_while_the_store_fails_and_journaled_before_it_is_healthy() {
+    with_dirs(|server, dirs| async move {
         let broken = Arc::new(AtomicBool::new(true));
         let is_broken = Arc::clone(&broken);
-        let journal = places.journal_in(Hooked(places.store(), move |_: &Update| match is_broken
-            .load(Ordering::SeqCst)
-        {
-            true => Err(StoreError("the store is down".to_owned()).into()),
-            false => Ok(()),
+        let journal = dirs.journal_in(Hooked(dirs.store(), move |_: &Update| {
+            match is_broken.load(Ordering::SeqCst) {
+                true => Err(StoreError("the store is down".to_owned()).into()),
+                false => Ok(()),
+            }
         }));
-        let clock = Ahead::start();
-        let writer = Writer::start_with(&places, journal, Arc::clone(&clock) as _).await;
+        let clock = OffsetClock::start();
+        let writer = Writer::start_with(&dirs, journal, Arc::clone(&clock) as _).await;
         let offer = async |number| {
             let edit = Edit::new("alice", "x", number);
             writer.handle.offer(edit.delivery()).await.unwrap();
@@ -155,7 +155,7 @@ fn changes_are_mirrored_while_the_store_fails_and_healthy_means_that_it_has_all_
         clock.by.store(10_000, Ordering::SeqCst);
         offer(4).await;
         wait_for(&writer, |state| *state == JournalState::Healthy).await;
-        let stored = stored(&places);
+        let stored = stored(&dirs);
         assert!(
             ["\"e2\"", "\"e3\"", "\"e4\""]
                 .iter()
@@ -168,24 +168,24 @@ fn changes_are_mirrored_while_the_store_fails_and_healthy_means_that_it_has_all_
     });
 }
 
-fn stored(places: &Directories<'_>) -> String {
-    String::from_utf8_lossy(&std::fs::read(places.data.join("journal")).unwrap()).into_owned()
+fn stored(dirs: &Directories<'_>) -> String {
+    String::from_utf8_lossy(&std::fs::read(dirs.data.join("journal")).unwrap()).into_owned()
 }
 
 #[test]
-fn a_store_that_went_back_in_time_is_rewritten_by_an_idle_writer_and_by_a_stopping_one() {
-    with_places(|server, places| async move {
-        let mut journal = places.journal();
+fn a_rolled_back_store_is_rewritten_when_idle_and_on_shutdown() {
+    with_dirs(|server, dirs| async move {
+        let mut journal = dirs.journal();
         journal.recover();
         accept_first(&mut journal);
         drop(journal);
-        let path = places.data.join("journal");
+        let path = dirs.data.join("journal");
         let snapshot = std::fs::read(&path).unwrap();
-        let writer = Writer::start(&places).await;
+        let writer = Writer::start(&dirs).await;
         wait_for_edits(&server, &[1]).await;
         let emptied = async || {
             let is_empty = async {
-                while stored(&places).contains("delivery") {
+                while stored(&dirs).contains("delivery") {
                     settle().await;
                 }
             };
@@ -198,15 +198,15 @@ fn a_store_that_went_back_in_time_is_rewritten_by_an_idle_writer_and_by_a_stoppi
         emptied().await;
         std::fs::write(&path, &snapshot).unwrap();
         assert_eq!(writer.stop().await, 0);
-        assert_eq!(places.journal().recover().deliveries, []);
+        assert_eq!(dirs.journal().recover().deliveries, []);
     });
 }
 
 #[test]
 fn a_journal_that_lacks_a_sensitive_change_is_not_healthy() {
-    with_places(|server, places| async move {
+    with_dirs(|server, dirs| async move {
         let _runs_meanwhile = server;
-        let writer = Writer::start(&places).await;
+        let writer = Writer::start(&dirs).await;
         let mut config = crate::writer::support::config();
         config.window = writer::CommitWindow {
             idle: 600_000,
@@ -220,12 +220,12 @@ fn a_journal_that_lacks_a_sensitive_change_is_not_healthy() {
             .classify(&Sensitivity::parse(["configmaps"]).unwrap());
         writer.handle.offer(delivery).await.unwrap();
         wait_for(&writer, |state| *state == JournalState::Unkeyed).await;
-        assert!(!stored(&places).contains("delivery"));
+        assert!(!stored(&dirs).contains("delivery"));
         writer.stop().await;
     });
 }
 
-/// Writes alice's first edit down, as a writer does that is killed before it could push.
+/// Journals alice's first edit, like a writer that is killed before its push.
 fn accept_first(journal: &mut Journal) {
     let accepted = Edit::new("alice", "x", 1).delivery();
     let entry = Entry::Accepted {
@@ -239,15 +239,15 @@ fn accept_first(journal: &mut Journal) {
 }
 
 #[test]
-fn what_was_published_while_the_disk_was_full_is_not_published_again_by_the_next_writer() {
-    with_places(|server, places| async move {
-        let mut journal = places.journal();
+fn writes_published_with_a_full_disk_are_not_repeated_after_a_restart() {
+    with_dirs(|server, dirs| async move {
+        let mut journal = dirs.journal();
         journal.recover();
         accept_first(&mut journal);
         drop(journal);
-        let successor = places.data.join("journal.new");
+        let successor = dirs.data.join("journal.new");
         std::os::unix::fs::symlink("/dev/full", &successor).unwrap();
-        let writer = Writer::start(&places).await;
+        let writer = Writer::start(&dirs).await;
         wait_for(&writer, |state| {
             matches!(state, JournalState::Failing { .. })
         })
@@ -257,27 +257,27 @@ fn what_was_published_while_the_disk_was_full_is_not_published_again_by_the_next
         assert_eq!(writer.stop().await, 0);
 
         std::fs::remove_file(successor).unwrap();
-        assert_eq!(Writer::start(&places).await.stop().await, 0);
+        assert_eq!(Writer::start(&dirs).await.stop().await, 0);
         wait_for_edits(&server, &[1, 2]).await;
     });
 }
 
 #[test]
 fn an_unanswered_push_is_found_far_below_the_tip_although_the_store_is_lost() {
-    with_places(|server, places| async move {
+    with_dirs(|server, dirs| async move {
         let repository = server.repository("platform").unwrap();
         let tip = || model::CommitId::new(repository.branch("main").unwrap()).unwrap();
         let on = Some(tip());
         let mut commits = Vec::new();
         for number in 1..=12 {
-            let writer = Writer::start(&places).await;
+            let writer = Writer::start(&dirs).await;
             let edit = Edit::new("alice", "x", number);
             writer.handle.offer(edit.delivery()).await.unwrap();
             assert_eq!(writer.stop().await, 0);
             commits.push(tip());
         }
-        // As if who sent the first had never heard of it, and the others were somebody else's.
-        let mut journal = places.journal();
+        // Simulate a first push without a response, followed by foreign commits.
+        let mut journal = dirs.journal();
         journal.recover();
         accept_first(&mut journal);
         let sent = writer::journal::Sent {
@@ -289,24 +289,24 @@ fn an_unanswered_push_is_found_far_below_the_tip_although_the_store_is_lost() {
         journal.log().record(Entry::Sent(&sent));
         journal.flush().unwrap();
         drop(journal);
-        std::fs::remove_dir_all(places.data.join("store")).unwrap();
+        std::fs::remove_dir_all(dirs.data.join("store")).unwrap();
 
-        assert_eq!(Writer::start(&places).await.stop().await, 0);
+        assert_eq!(Writer::start(&dirs).await.stop().await, 0);
         assert_eq!(Some(&tip()), commits.last());
-        assert_eq!(places.journal().recover().deliveries, []);
+        assert_eq!(dirs.journal().recover().deliveries, []);
     });
 }
 
 #[test]
-fn a_change_for_a_target_that_is_not_there_is_counted_once_as_dropped() {
-    with_places(|server, places| async move {
+fn a_change_for_an_unknown_target_is_counted_once_as_dropped() {
+    with_dirs(|server, dirs| async move {
         let _runs_meanwhile = server;
         let mut registrar = status_store::metrics::Registrar::new("test");
-        let around = Dependencies {
+        let dependencies = Dependencies {
             metrics: crate::writer::support::metrics(&mut registrar),
-            ..around(places.journal(), Arc::new(SystemClock::start()))
+            ..dependencies(dirs.journal(), Arc::new(SystemClock::start()))
         };
-        let writer = Writer::start_in(&places, around).await;
+        let writer = Writer::start_in(&dirs, dependencies).await;
         let mut delivery = Edit::new("alice", "x", 1).delivery();
         delivery.target.name = model::ObjectName::new("gone").unwrap();
         writer.handle.offer(delivery).await.unwrap();
@@ -315,7 +315,7 @@ fn a_change_for_a_target_that_is_not_there_is_counted_once_as_dropped() {
         for family in registrar.finish().0.gather() {
             let series = family.get_metric().iter();
             let sum: f64 = series.map(|one| one.get_counter().get_value()).sum();
-            // Whether the first look came before the end is chance.
+            // The first fetch races with the shutdown.
             if sum > 0.0 && !family.name().contains("fetches") {
                 grown.push(format!("{} {sum}", family.name()));
             }
@@ -331,40 +331,40 @@ fn a_change_for_a_target_that_is_not_there_is_counted_once_as_dropped() {
 }
 
 #[test]
-fn what_an_earlier_writer_accepted_is_judged_by_the_list_of_now() {
-    with_places(|server, places| async move {
+fn recovered_changes_are_classified_by_the_current_sensitive_types() {
+    with_dirs(|server, dirs| async move {
         // Killed before it could push.
-        let mut journal = places.journal();
+        let mut journal = dirs.journal();
         journal.recover();
         accept_first(&mut journal);
         drop(journal);
 
-        let around = Dependencies {
+        let dependencies = Dependencies {
             sensitivity: Sensitivity::parse(["configmaps"]).unwrap(),
-            ..around(places.journal(), Arc::new(SystemClock::start()))
+            ..dependencies(dirs.journal(), Arc::new(SystemClock::start()))
         };
-        let writer = Writer::start_in(&places, around).await;
+        let writer = Writer::start_in(&dirs, dependencies).await;
         assert_eq!(writer.stop().await, 0);
         assert_eq!(
             history::edits(&server, "platform"),
             [],
             "nobody has its keys"
         );
-        let left = places.journal().recover();
+        let left = dirs.journal().recover();
         assert_eq!(left.deliveries, [], "it was judged");
     });
 }
 
 #[test]
-fn a_writer_whose_journal_somebody_else_holds_tells_it_waits_and_loses_nothing() {
-    with_places(|server, places| async move {
-        let mut earlier = places.journal();
+fn a_writer_reports_a_locked_journal_waits_and_loses_nothing() {
+    with_dirs(|server, dirs| async move {
+        let mut earlier = dirs.journal();
         earlier.recover();
-        let around = Dependencies {
+        let dependencies = Dependencies {
             disk_timeout: 200,
-            ..around(places.journal(), Arc::new(SystemClock::start()))
+            ..dependencies(dirs.journal(), Arc::new(SystemClock::start()))
         };
-        let writer = Writer::start_in(&places, around).await;
+        let writer = Writer::start_in(&dirs, dependencies).await;
         wait_for(&writer, |state| {
             matches!(state, JournalState::Unread { .. })
         })
@@ -380,16 +380,16 @@ fn a_writer_whose_journal_somebody_else_holds_tells_it_waits_and_loses_nothing()
 }
 
 #[test]
-fn a_disk_that_does_not_answer_is_told_and_holds_nothing_up() {
-    with_places(|server, places| async move {
-        let (go_on, may_go_on) = mpsc::channel();
-        let journal = slow(&places, may_go_on, Arc::default());
-        let clock = Ahead::start();
-        let around = Dependencies {
+fn a_hung_disk_is_reported_and_does_not_block_mirroring() {
+    with_dirs(|server, dirs| async move {
+        let (resume, resumed) = mpsc::channel();
+        let journal = slow(&dirs, resumed, Arc::default());
+        let clock = OffsetClock::start();
+        let dependencies = Dependencies {
             disk_timeout: 200,
-            ..around(journal, Arc::clone(&clock) as _)
+            ..dependencies(journal, Arc::clone(&clock) as _)
         };
-        let writer = Writer::start_in(&places, around).await;
+        let writer = Writer::start_in(&dirs, dependencies).await;
         for number in 1..=2 {
             let edit = Edit::new("alice", "x", number);
             writer.handle.offer(edit.delivery()).await.unwrap();
@@ -397,14 +397,14 @@ fn a_disk_that_does_not_answer_is_told_and_holds_nothing_up() {
         wait_for(&writer, |state| matches!(state, JournalState::Failing { message, .. } if message.contains("has not responded"))).await;
         wait_for_edits(&server, &[1, 2]).await;
 
-        // The disk answers after all, and is written again.
-        drop(go_on);
+        // The disk recovers and is written again.
+        drop(resume);
         wait_for(&writer, |state| *state == JournalState::Healthy).await;
         let edit = Edit::new("alice", "x", 3);
         writer.handle.offer(edit.delivery()).await.unwrap();
         assert_eq!(writer.stop().await, 0);
         wait_for_edits(&server, &[1, 2, 3]).await;
-        let left = places.journal().recover();
+        let left = dirs.journal().recover();
         assert_eq!(left.deliveries, [], "nothing is made twice");
     });
 }
@@ -435,9 +435,7 @@ async fn wait_for(writer: &Writer, wanted: impl Fn(&JournalState) -> bool) {
     tokio::time::timeout(deadline, reached).await.unwrap();
 }
 
-fn with_places<F: Future<Output = ()>>(
-    act: impl FnOnce(Arc<GitServer>, Directories<'static>) -> F,
-) {
+fn with_dirs<F: Future<Output = ()>>(act: impl FnOnce(Arc<GitServer>, Directories<'static>) -> F) {
     let server = Arc::new(GitServer::start().unwrap());
     server
         .create_repository("platform")
@@ -445,7 +443,7 @@ fn with_places<F: Future<Output = ()>>(
         .seed(&[("README.md", "a platform\n")])
         .unwrap();
     let bench = Workbench::new("order").unwrap();
-    // Leaked, because the folder outlives what runs in it anyway: the test ends first.
+    // Leaked to get a static lifetime. The directory outlives the test body.
     let data: &'static std::path::Path = Box::leak(bench.folder().to_owned().into_boxed_path());
     let url: &'static str = Box::leak(server.url("platform").into_boxed_str());
     let runtime = tokio::runtime::Runtime::new().unwrap();

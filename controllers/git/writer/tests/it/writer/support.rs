@@ -26,7 +26,7 @@ use writer::{
     TargetConfig,
 };
 
-/// A writer that runs.
+/// A running branch writer.
 pub(crate) struct Writer {
     pub(crate) handle: BranchHandle,
     pub(crate) view: Reader<BranchView>,
@@ -34,7 +34,7 @@ pub(crate) struct Writer {
     actor: JoinSet<usize>,
 }
 
-/// The two folders of a writer below its data folder.
+/// A writer's data directory and repository URL.
 pub(crate) struct Directories<'a> {
     pub(crate) data: &'a Path,
     pub(crate) url: &'a str,
@@ -90,8 +90,8 @@ impl Directories<'_> {
         GitContext::new(
             self.identity(),
             remote,
-            Arc::new(Nothing),
-            Arc::new(Nothing),
+            Arc::new(EmptyLookups),
+            Arc::new(EmptyLookups),
             &store,
         )
     }
@@ -99,40 +99,40 @@ impl Directories<'_> {
 
 impl Writer {
     /// Starts a writer on a data folder, with its target configured.
-    pub(crate) async fn start(places: &Directories<'_>) -> Self {
-        let journal = places.journal();
-        Self::start_with(places, journal, Arc::new(SystemClock::start())).await
+    pub(crate) async fn start(dirs: &Directories<'_>) -> Self {
+        let journal = dirs.journal();
+        Self::start_with(dirs, journal, Arc::new(SystemClock::start())).await
     }
 
-    /// Starts one that shares its turns with others.
-    pub(crate) async fn start_among(
-        places: &Directories<'_>,
+    /// Starts a writer with a shared host limiter.
+    pub(crate) async fn start_with_limiter(
+        dirs: &Directories<'_>,
         host_limiter: &Arc<HostLimiter>,
     ) -> Self {
-        let journal = places.journal();
+        let journal = dirs.journal();
         let clock = Arc::new(SystemClock::start());
-        let around = Dependencies {
+        let dependencies = Dependencies {
             host_limiter: Arc::clone(host_limiter),
-            ..around(journal, clock)
+            ..dependencies(journal, clock)
         };
-        Self::start_in(places, around).await
+        Self::start_in(dirs, dependencies).await
     }
 
     pub(crate) async fn start_with(
-        places: &Directories<'_>,
+        dirs: &Directories<'_>,
         journal: Journal,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        Self::start_in(places, around(journal, clock)).await
+        Self::start_in(dirs, dependencies(journal, clock)).await
     }
 
-    pub(crate) async fn start_in(places: &Directories<'_>, around: Dependencies) -> Self {
+    pub(crate) async fn start_in(dirs: &Directories<'_>, dependencies: Dependencies) -> Self {
         let (actor, handle, view) = BranchActor::new(
-            places.identity(),
+            dirs.identity(),
             settings(),
             Signature::default(),
-            places.git_context(),
-            around,
+            dirs.git_context(),
+            dependencies,
         );
         let stop = CancellationToken::new();
         let mut tasks = JoinSet::new();
@@ -149,15 +149,15 @@ impl Writer {
         }
     }
 
-    /// Stops the way a process does. Returns how many writes could not be published.
+    /// Shuts down gracefully. Returns the number of unpublished writes.
     pub(crate) async fn stop(mut self) -> usize {
         self.stop.cancel();
         self.actor.join_next().await.unwrap().unwrap()
     }
 }
 
-/// Returns what joins a writer to the rest of a process.
-pub(crate) fn around(journal: Journal, clock: Arc<dyn Clock>) -> Dependencies {
+/// Returns the default dependencies of a writer.
+pub(crate) fn dependencies(journal: Journal, clock: Arc<dyn Clock>) -> Dependencies {
     let (occurrences, _announced) = tokio::sync::mpsc::channel(4096);
     Dependencies {
         clock,
@@ -172,16 +172,16 @@ pub(crate) fn around(journal: Journal, clock: Arc<dyn Clock>) -> Dependencies {
     }
 }
 
-/// Knows no kinds and no keys.
-struct Nothing;
+/// An empty type catalog and keyring.
+struct EmptyLookups;
 
-impl Catalogs for Nothing {
+impl Catalogs for EmptyLookups {
     fn of(&self, _: &TargetKey) -> Arc<TypeCatalog> {
         Arc::default()
     }
 }
 
-impl Keyring for Nothing {
+impl Keyring for EmptyLookups {
     fn encryption(&self, _: &TargetKey) -> Option<Arc<Encryption>> {
         None
     }

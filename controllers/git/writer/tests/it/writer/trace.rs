@@ -1,16 +1,15 @@
-//! The order of system calls: what is accepted was synced first.
+//! Checks the order of journal writes, syncs and acknowledgements with strace.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 
 use testkit::{GitServer, Workbench, wait};
 
-/// How many edits are looked at.
+/// The number of edits to check.
 const EDITS: usize = 40;
 
-/// Runs in `cargo xtask test --long`, which sets `JOURNAL_TRACE`, because not every machine lets a process be traced.
 #[test]
-fn the_kernel_has_synced_what_is_accepted() {
+fn changes_are_fsynced_before_they_are_acknowledged() {
     if std::env::var_os("JOURNAL_TRACE").is_none() {
         eprintln!("not traced: JOURNAL_TRACE is not set");
         return;
@@ -48,7 +47,7 @@ fn the_kernel_has_synced_what_is_accepted() {
         let seen = std::fs::read_to_string(&trace).ok()?;
         (seen.matches(", \"accepted ").count() > EDITS).then_some(seen)
     });
-    // What is traced would go on without its tracer.
+    // Kill the whole group, because the child would outlive strace.
     let group = format!("-{}", traced.id());
     Command::new("kill")
         .args(["-9", "--", &group])
@@ -60,7 +59,7 @@ fn the_kernel_has_synced_what_is_accepted() {
 
 fn classify(trace: &str) {
     let lines: Vec<&str> = trace.lines().collect();
-    let mut looked_at = 0;
+    let mut checked = 0;
     for (accepted, line) in lines.iter().enumerate() {
         let Some((_, reported)) = line.split_once(", \"accepted ") else {
             continue;
@@ -84,10 +83,10 @@ fn classify(trace: &str) {
             synced < accepted,
             "edit {number}: synced at {synced}, accepted at {accepted}"
         );
-        looked_at += 1;
-        if looked_at == EDITS {
+        checked += 1;
+        if checked == EDITS {
             return;
         }
     }
-    panic!("only {looked_at} edits");
+    panic!("only {checked} edits");
 }

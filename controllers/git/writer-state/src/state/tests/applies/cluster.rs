@@ -52,7 +52,7 @@ pub(super) fn owner() -> ApplierOwner {
 }
 
 impl Cluster {
-    /// Returns whether removing the key, or the object, records nothing that tells a user from the applier.
+    /// Returns whether a user's removal of the key or object is indistinguishable from the applier's.
     pub(super) fn is_applied(&self, name: &str, key: Option<&String>) -> bool {
         let object = self
             .objects

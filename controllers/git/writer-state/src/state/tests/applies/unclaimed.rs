@@ -3,44 +3,44 @@
 use super::*;
 use crate::observation::ApplierState;
 
-fn world() -> World {
+fn start_simulation() -> Simulation {
     let objects = ["app", "other"].map(|name| (name.to_owned(), data(&[("image", "1")])));
-    World::shared(&objects.into(), true, false)
+    Simulation::shared(&objects.into(), true, false)
 }
 
 /// Applies what the applier has fetched, and lets the operator see all of it.
-fn reconcile(world: &mut World) {
-    world.reconcile();
-    while world.operation.is_some() {
-        world.apply();
+fn reconcile(sim: &mut Simulation) {
+    sim.reconcile();
+    while sim.operation.is_some() {
+        sim.apply();
     }
-    catch_up(world);
+    catch_up(sim);
 }
 
-fn catch_up(world: &mut World) {
+fn catch_up(sim: &mut Simulation) {
     for _ in 0..3 {
-        world.watch_all();
-        world.observe_now();
-        world.end_cycle();
-        world.pass(6_000);
-        world.end_cycle();
+        sim.watch_all();
+        sim.observe_now();
+        sim.end_cycle();
+        sim.advance(6_000);
+        sim.end_cycle();
     }
 }
 
 #[test]
 fn an_edit_that_drift_correction_reverts_stays_in_git_and_returns() {
-    let mut world = world();
-    let first = world.git.tip();
-    world.cluster.edit("app", "image", Some("2".to_owned()));
-    world.cluster.edit("app", "added", Some("x".to_owned()));
-    let expected = world.cluster.state();
-    world.watch_all();
-    reconcile(&mut world);
-    assert_eq!(world.cluster.state(), world.git.objects(first));
-    world.record_status();
-    world.start();
-    assert_settles_at(&mut world, &expected);
-    assert_eq!(world.git.tip(), first + 1);
+    let mut sim = start_simulation();
+    let first = sim.git.tip();
+    sim.cluster.edit("app", "image", Some("2".to_owned()));
+    sim.cluster.edit("app", "added", Some("x".to_owned()));
+    let expected = sim.cluster.state();
+    sim.watch_all();
+    reconcile(&mut sim);
+    assert_eq!(sim.cluster.state(), sim.git.objects(first));
+    sim.record_status();
+    sim.start();
+    assert_settles_at(&mut sim, &expected);
+    assert_eq!(sim.git.tip(), first + 1);
 }
 
 #[test]
@@ -51,103 +51,103 @@ fn an_applier_that_is_deleted_or_changed_removes_no_document() {
         (ApplierState::Unreadable, "no person is known"),
         (ApplierState::Applying, "does not apply the object any more"),
     ] {
-        let mut world = world();
-        let first = world.git.tip();
-        world.applier.state = state;
-        world.applier.inventory = Some(std::sync::Arc::default());
-        world.cluster.delete("app");
-        catch_up(&mut world);
+        let mut sim = start_simulation();
+        let first = sim.git.tip();
+        sim.applier.state = state;
+        sim.applier.inventory = Some(std::sync::Arc::default());
+        sim.cluster.delete("app");
+        catch_up(&mut sim);
         assert!(
-            matches!(&world.withheld[..], [only] if only.contains(cause)),
+            matches!(&sim.withheld[..], [only] if only.contains(cause)),
             "{:?}",
-            world.withheld
+            sim.withheld
         );
-        world.cluster.delete("other");
-        world.record_status();
-        world.start();
-        catch_up(&mut world);
-        assert_eq!(world.git.tip(), first, "{state:?}");
+        sim.cluster.delete("other");
+        sim.record_status();
+        sim.start();
+        catch_up(&mut sim);
+        assert_eq!(sim.git.tip(), first, "{state:?}");
     }
 }
 
 #[test]
 fn a_create_that_is_reverted_before_the_applier_adopts_it_is_a_leftover() {
-    let mut world = world();
-    world.git.push("app", Some(&data(&[("image", "2")])));
-    world.cluster.edit("mistake", "key", Some("x".to_owned()));
-    catch_up(&mut world);
-    world.git.push("mistake", None);
-    let reverted = world.git.tip();
-    world.send(BranchMessage::PushNotice);
-    world.end_cycle();
-    world.list();
-    world.settle();
-    world.list();
-    world.settle();
-    assert_eq!(world.git.tip(), reverted);
+    let mut sim = start_simulation();
+    sim.git.push("app", Some(&data(&[("image", "2")])));
+    sim.cluster.edit("mistake", "key", Some("x".to_owned()));
+    catch_up(&mut sim);
+    sim.git.push("mistake", None);
+    let reverted = sim.git.tip();
+    sim.send(BranchMessage::PushNotice);
+    sim.end_cycle();
+    sim.list();
+    sim.settle();
+    sim.list();
+    sim.settle();
+    assert_eq!(sim.git.tip(), reverted);
     assert_eq!(
-        world.shared_view().leftovers[0].object,
+        sim.shared_view().leftovers[0].object,
         "configmaps team-a/mistake"
     );
 }
 
 #[test]
 fn a_snapshot_that_the_observer_does_not_answer_delays_edits_and_removes_nothing() {
-    let mut world = world();
-    world.cluster.delete("other");
-    world.cluster.edit("app", "image", Some("2".to_owned()));
-    world.list();
-    world.pass(20_000);
-    world.end_cycle();
-    let git = world.git.objects(world.git.tip());
+    let mut sim = start_simulation();
+    sim.cluster.delete("other");
+    sim.cluster.edit("app", "image", Some("2".to_owned()));
+    sim.list();
+    sim.advance(20_000);
+    sim.end_cycle();
+    let git = sim.git.objects(sim.git.tip());
     assert_eq!((git["app"]["image"].as_str(), git.len()), ("2", 2));
-    world.observe_now();
-    world.list();
-    catch_up(&mut world);
-    assert_eq!(world.git.objects(world.git.tip()).len(), 1);
+    sim.observe_now();
+    sim.list();
+    catch_up(&mut sim);
+    assert_eq!(sim.git.objects(sim.git.tip()).len(), 1);
 }
 
 #[test]
 fn a_field_that_a_patch_drops_stays_in_git() {
-    let mut world = world();
-    let first = world.git.tip();
-    world.applier.may_drop_fields = true;
-    world.cluster.apply("app", Some(&Data::new()), true);
-    world.record_status();
-    world.start();
-    catch_up(&mut world);
-    assert_eq!(world.git.tip(), first);
+    let mut sim = start_simulation();
+    let first = sim.git.tip();
+    sim.applier.may_drop_fields = true;
+    sim.cluster.apply("app", Some(&Data::new()), true);
+    sim.record_status();
+    sim.start();
+    catch_up(&mut sim);
+    assert_eq!(sim.git.tip(), first);
 }
 
 #[test]
-fn an_applier_that_was_created_again_did_not_see_its_objects_deleted_by_a_user() {
-    let mut world = world();
-    let first = world.git.tip();
-    (world.applier.is_new, world.applier.inventory) = (true, None);
-    world.cluster.delete("app");
-    catch_up(&mut world);
-    assert_eq!((world.git.tip(), world.withheld.len()), (first, 1));
+fn removals_are_not_attributed_to_a_user_after_the_applier_is_recreated() {
+    let mut sim = start_simulation();
+    let first = sim.git.tip();
+    (sim.applier.is_new, sim.applier.inventory) = (true, None);
+    sim.cluster.delete("app");
+    catch_up(&mut sim);
+    assert_eq!((sim.git.tip(), sim.withheld.len()), (first, 1));
 }
 
 #[test]
-fn beside_an_unreadable_applier_a_restart_undoes_no_push_and_own_objects_are_deleted() {
-    let mut world = world();
-    world.applier = crate::observation::Reading {
+fn with_an_unreadable_applier_a_restart_undoes_no_push_and_own_objects_are_deleted() {
+    let mut sim = start_simulation();
+    sim.applier = crate::observation::Reading {
         state: ApplierState::Unreadable,
         ..Default::default()
     };
-    world.status = crate::applier::RecordedState::default();
-    world.start();
-    world.cluster.edit("app", "image", Some("2".to_owned()));
-    world.cluster.edit("own", "key", Some("x".to_owned()));
-    catch_up(&mut world);
-    world.cluster.delete("own");
-    catch_up(&mut world);
-    world.git.push("app", Some(&data(&[("image", "fixed")])));
-    world.record_status();
-    world.start();
-    catch_up(&mut world);
-    let git = world.git.objects(world.git.tip());
+    sim.status = crate::applier::RecordedState::default();
+    sim.start();
+    sim.cluster.edit("app", "image", Some("2".to_owned()));
+    sim.cluster.edit("own", "key", Some("x".to_owned()));
+    catch_up(&mut sim);
+    sim.cluster.delete("own");
+    catch_up(&mut sim);
+    sim.git.push("app", Some(&data(&[("image", "fixed")])));
+    sim.record_status();
+    sim.start();
+    catch_up(&mut sim);
+    let git = sim.git.objects(sim.git.tip());
     assert_eq!((git["app"]["image"].as_str(), git.len()), ("fixed", 2));
 }
 
@@ -167,8 +167,8 @@ fn moves() -> impl Strategy<Value = Move> {
     prop_oneof![20 => shared, 1 => Just(Move::Fetch), 2 => Just(Move::Reconcile), 1 => Just(Move::Observe)]
 }
 
-/// Returns whether the step is a removal that the applier may have made too, for all that the observer has reported.
-fn is_ambiguous(world: &World, step: &Step) -> bool {
+/// Returns whether the step is a removal that the observer's reports could also attribute to the applier.
+fn is_ambiguous(sim: &Simulation, step: &Step) -> bool {
     let (name, key) = match *step {
         Step::Edit {
             object,
@@ -178,17 +178,17 @@ fn is_ambiguous(world: &World, step: &Step) -> bool {
         Step::DeleteOwn => ("own", None),
         _ => return false,
     };
-    let known = world.observed.iter().flat_map(|attempt| &attempt.commits);
+    let known = sim.observed.iter().flat_map(|attempt| &attempt.commits);
     let oldest = known
-        .chain(&world.status.observed)
+        .chain(&sim.status.observed)
         .map(git::index)
         .min()
         .unwrap_or(0);
     let lacks = |commit| {
-        let data = world.git.objects(commit).remove(name);
+        let data = sim.git.objects(commit).remove(name);
         data.is_none_or(|data| key.as_ref().is_some_and(|key| !data.contains_key(key)))
     };
-    world.cluster.is_applied(name, key.as_ref()) && (oldest..=world.git.tip()).any(lacks)
+    sim.cluster.is_applied(name, key.as_ref()) && (oldest..=sim.git.tip()).any(lacks)
 }
 
 proptest! {
@@ -206,50 +206,50 @@ proptest! {
     ) {
         let shared = data(&[("git0", "0"), ("user0", "0")]);
         let mut expected = Objects::from(["s0", "s1"].map(|name| (name.to_owned(), shared.clone())));
-        let mut world = World::shared(&expected, takes_over, false);
-        world.transforms = transforms;
+        let mut sim = Simulation::shared(&expected, takes_over, false);
+        sim.transforms = transforms;
         for (number, one) in moves.iter().enumerate() {
             match one {
-                Move::Shared(step) if is_ambiguous(&world, step) => {}
-                Move::Shared(step) => take(&mut world, &mut expected, step, format!("v{number}")),
-                Move::Fetch => world.artifact = world.git.tip(),
-                Move::Reconcile => world.reconcile(),
-                Move::Observe => world.observe(),
+                Move::Shared(step) if is_ambiguous(&sim, step) => {}
+                Move::Shared(step) => take(&mut sim, &mut expected, step, format!("v{number}")),
+                Move::Fetch => sim.artifact = sim.git.tip(),
+                Move::Reconcile => sim.reconcile(),
+                Move::Observe => sim.observe(),
             }
             // An edit that only a snapshot has shown is in no journal.
             if matches!(one, Move::Shared(Step::Restart { edits: true })) {
-                catch_up(&mut world);
+                catch_up(&mut sim);
             }
         }
-        world.settle();
-        prop_assert_eq!(&world.git.objects(world.git.tip()), &expected, "Git");
-        let mut live = world.cluster.state();
+        sim.settle();
+        prop_assert_eq!(&sim.git.objects(sim.git.tip()), &expected, "Git");
+        let mut live = sim.cluster.state();
         live.values_mut().for_each(|data| data.retain(|key, _| key != "patched"));
         prop_assert_eq!(&live, &expected, "the cluster");
-        for ours in (1..=world.git.tip()).filter(|commit| world.git.0[*commit].1) {
-            let [before, after] = [ours - 1, ours].map(|commit| world.git.objects(commit));
+        for ours in (1..=sim.git.tip()).filter(|commit| sim.git.0[*commit].1) {
+            let [before, after] = [ours - 1, ours].map(|commit| sim.git.objects(commit));
             prop_assert!(after.values().all(|data| !data.contains_key("patched")), "commit {}", ours);
             prop_assert_eq!(pushed_part(before), pushed_part(after), "commit {} of ours undoes a push", ours);
         }
-        let rest = world.git.tip();
-        world.settle();
-        prop_assert_eq!(world.git.tip(), rest);
-        prop_assert_eq!(world.shared_view().base_commit, Some(git::id(rest)));
+        let rest = sim.git.tip();
+        sim.settle();
+        prop_assert_eq!(sim.git.tip(), rest);
+        prop_assert_eq!(sim.shared_view().base_commit, Some(git::id(rest)));
     }
 }
 
 #[test]
 fn a_waiting_edit_keeps_the_base_that_it_was_made_on() {
-    let mut world = world();
-    reconcile(&mut world);
-    let first = git::id(world.git.tip());
-    world.refuses_pushes = true;
-    world.cluster.edit("app", "image", Some("2".to_owned()));
-    world.watch_all();
-    world.git.push("other", Some(&data(&[("image", "3")])));
-    world.artifact = world.git.tip();
-    reconcile(&mut world);
-    let folder = world.state.shared_folders().pop_first().unwrap().1;
-    assert!(folder.applied.contains(&git::id(world.git.tip())));
+    let mut sim = start_simulation();
+    reconcile(&mut sim);
+    let first = git::id(sim.git.tip());
+    sim.refuses_pushes = true;
+    sim.cluster.edit("app", "image", Some("2".to_owned()));
+    sim.watch_all();
+    sim.git.push("other", Some(&data(&[("image", "3")])));
+    sim.artifact = sim.git.tip();
+    reconcile(&mut sim);
+    let folder = sim.state.shared_folders().pop_first().unwrap().1;
+    assert!(folder.applied.contains(&git::id(sim.git.tip())));
     assert_eq!(folder.backlog_base, Some(first));
 }

@@ -23,7 +23,7 @@ pub(super) struct Operation {
     left: Vec<String>,
 }
 
-pub(super) struct World {
+pub(super) struct Simulation {
     pub(super) state: BranchState,
     now: Now,
     pub(super) cluster: Cluster,
@@ -32,13 +32,13 @@ pub(super) struct World {
     pub(super) operation: Option<Operation>,
     takes_over: bool,
     is_claimed: bool,
-    /// What the applier's status says.
+    /// The applier's status.
     pub(super) applier: Reading,
     /// The commit that an applier without a claim has fetched.
     pub(super) artifact: usize,
     /// Whether the applier adds a key to each object, as a patch in its spec does.
     pub(super) transforms: bool,
-    /// What the observer has read and not reported, and the last attempt that it has reported as ended.
+    /// The observer's unreported reading, and the last attempt that it reported as ended.
     observation: Option<Observation>,
     pub(super) observed: Option<Attempt>,
     /// The causes of the removals that were reported as withheld.
@@ -47,7 +47,7 @@ pub(super) struct World {
     pub(super) status: RecordedState,
     journal: BTreeMap<DeliveryNumber, RecoveredDelivery>,
     accepted: DeliveryNumber,
-    /// What was accepted and not parked when the last flush began.
+    /// The changes that were accepted and not parked when the last flush began.
     to_flush: BTreeSet<DeliveryNumber>,
     /// The reason of each apply that was started.
     pub(super) applies: Vec<ApplyReason>,
@@ -65,15 +65,15 @@ fn claim() -> ClaimKey {
     }
 }
 
-impl World {
+impl Simulation {
     /// Starts with these objects in Git and applied, and the claim in control.
     pub(super) fn new(objects: &Objects, takes_over: bool) -> Self {
         Self::shared(objects, takes_over, true)
     }
 
     pub(super) fn shared(objects: &Objects, takes_over: bool, is_claimed: bool) -> Self {
-        let mut world = Self {
-            state: super::super::World::new_state(),
+        let mut sim = Self {
+            state: super::super::Simulation::new_state(),
             now: Now {
                 monotonic: 1_000,
                 wall: 1_000,
@@ -99,16 +99,16 @@ impl World {
             has_outages: false,
         };
         for (name, data) in objects {
-            world.git.push(name, Some(data));
-            world.cluster.apply(name, Some(data), false);
+            sim.git.push(name, Some(data));
+            sim.cluster.apply(name, Some(data), false);
         }
-        world.applier.is_stopped = is_claimed;
-        world.applier.attempt.commits = vec![id(world.artifact)];
-        world.record_apply(world.artifact);
-        world.start();
-        world.settle();
-        world.record_status();
-        world
+        sim.applier.is_stopped = is_claimed;
+        sim.applier.attempt.commits = vec![id(sim.artifact)];
+        sim.record_apply(sim.artifact);
+        sim.start();
+        sim.settle();
+        sim.record_status();
+        sim
     }
 
     pub(super) fn view(&self) -> ApplierView {
@@ -126,7 +126,7 @@ impl World {
             .unwrap()
     }
 
-    /// Does half of a round of the observer: it reads the applier, or reports what it has read.
+    /// Advances the observer by one step: it reads the applier or reports the reading.
     pub(super) fn observe(&mut self) {
         let Some(mut observation) = self.observation.take() else {
             self.observation = Some(Observation {
@@ -155,7 +155,7 @@ impl World {
 
     /// Starts a new branch writer from the journal and the claim's status.
     pub(super) fn start(&mut self) {
-        (self.state, self.running) = (super::super::World::new_state(), None);
+        (self.state, self.running) = (super::super::Simulation::new_state(), None);
         self.to_flush.clear();
         (self.observation, self.observed) = (None, None);
         self.feed(Event::Recovered {
@@ -235,7 +235,7 @@ impl World {
         }
     }
 
-    pub(super) fn pass(&mut self, millis: Millis) {
+    pub(super) fn advance(&mut self, millis: Millis) {
         let until = self.now.after(millis);
         while let Some(at) = self
             .state
@@ -447,7 +447,7 @@ impl World {
             while self.operation.is_some() {
                 self.apply();
             }
-            self.pass(20_000);
+            self.advance(20_000);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Objects made by chance.
+//! Proptest strategies for objects and scalars.
 
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
@@ -47,7 +47,7 @@ fn value() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Makes an object of a sensitive type that is no core Secret.
+/// Generates an object of a sensitive type other than Secret.
 pub(crate) fn object() -> impl Strategy<Value = Map<String, Value>> {
     (
         value(),
@@ -62,7 +62,7 @@ pub(crate) fn object() -> impl Strategy<Value = Map<String, Value>> {
         })
 }
 
-/// Makes a text that a YAML reader may take for a number, a date or text.
+/// Generates a scalar that may resolve to a number, a date or a string.
 pub(crate) fn token() -> impl Strategy<Value = String> {
     let any = "[0-9oxbT_.eE+:Z-]{1,10}";
     let number = "[+-]?[0-9][0-9_xob]{0,3}[.]?[0-9]{0,3}([eE][+-]?[0-9]{1,2})?";

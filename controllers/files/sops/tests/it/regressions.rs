@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::support::real::RealSops;
-use crate::support::{NOW, Person, fingerprint_key, map, secret_id, vault_id};
+use crate::support::{KeyHolder, NOW, fingerprint_key, map, secret_id, vault_id};
 use manifests::folder::built_in_types;
 use manifests::{
     Encryption, EncryptionContext, FileContent, Folder, Intent, Mode, Outcome, Policy, TypeCatalog,
@@ -15,20 +15,20 @@ use model::{FilesInMemory, FolderPath, LiveObject, RepoPath, Sensitivity, Served
 use serde_json::{Map, Value, json};
 use sops::EncryptedDocument;
 
-/// A repository whose target seals for one person, who holds the key.
-struct Bed {
+/// A repository whose target encrypts for one key holder.
+struct Fixture {
     files: FilesInMemory,
     encryption: Encryption,
     draws: u8,
 }
 
-impl Bed {
-    fn new(person: &Person) -> Self {
+impl Fixture {
+    fn new(holder: &KeyHolder) -> Self {
         Self {
             files: FilesInMemory::default(),
             encryption: Encryption {
-                recipients: person.recipients(),
-                identities: Arc::new(person.identities()),
+                recipients: holder.recipients(),
+                identities: Arc::new(holder.identities()),
                 fingerprint_key: Some(fingerprint_key()),
             },
             draws: 0,
@@ -115,26 +115,26 @@ fn path(name: &str) -> String {
 }
 
 #[test]
-fn the_real_tool_opens_every_file() {
-    let person = Person::new();
-    let sops = RealSops::new(&person.key);
-    let mut bed = Bed::new(&person);
+fn sops_decrypts_every_planned_file() {
+    let holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let mut fixture = Fixture::new(&holder);
     let names = ["one", "two", "three"];
     let data = |name: &str| json!({"who": name});
     let objects = names.map(|name| secret(name, &data(name)));
-    bed.apply(&objects);
+    fixture.apply(&objects);
     for name in names {
-        assert_eq!(sops.decrypt(&bed.text(&path(name)))["data"], data(name));
+        assert_eq!(sops.decrypt(&fixture.text(&path(name)))["data"], data(name));
     }
-    // What a person makes of it by adding a plain document is a file that the tool cannot open either.
+    // `sops` cannot decrypt the file either once a plain document is appended.
     let plain =
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c, namespace: team-a}\ndata: {a: b}\n";
-    let mixed = format!("{}---\n{plain}", bed.text(&path("one")));
+    let mixed = format!("{}---\n{plain}", fixture.text(&path("one")));
     sops.write("mixed.yaml", &mixed);
     assert!(!sops.succeeds(&["decrypt", "mixed.yaml"]));
-    bed.put(&path("one"), &mixed);
+    fixture.put(&path("one"), &mixed);
     let changed = secret("one", &json!({"who": "else"}));
-    let outcome = bed.plan(&[changed]);
+    let outcome = fixture.plan(&[changed]);
     assert!(outcome.is_empty());
     assert_eq!(outcome.refusals().count(), 1);
 }
@@ -158,28 +158,28 @@ spec:
 ";
 
 #[test]
-fn comments_on_list_items_and_encrypted_ones_break_nothing() {
-    let mut person = Person::new();
-    let sops = RealSops::new(&person.key);
-    let recipient = person.key.recipient();
+fn list_item_comments_and_encrypted_comments_keep_the_mac_valid() {
+    let mut holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let recipient = holder.key.recipient();
     sops.write("vault.yaml", COMMENTED);
     let rule = ["--age", recipient.as_str(), "--encrypted-regex", "^spec$"];
     let theirs = sops.run(&[&["encrypt"], &rule[..], &["vault.yaml"]].concat());
     assert!(theirs.contains("#ENC["), "{theirs}");
-    let object = person.open(&theirs);
+    let object = holder.open(&theirs);
     assert_eq!(object["spec"]["list"], json!(["one-item", "two-item"]));
-    assert_eq!(person.change(&vault_id(), &theirs, &object), None);
+    assert_eq!(holder.change(&vault_id(), &theirs, &object), None);
 
     let mut wanted = object.clone();
     wanted["spec"]["list"] = json!(["one-item", "other-item"]);
-    let ours = person.change(&vault_id(), &theirs, &wanted).unwrap();
+    let ours = holder.change(&vault_id(), &theirs, &wanted).unwrap();
     assert_eq!(
         Value::Object(sops.decrypt(&ours)),
         Value::Object(wanted.clone())
     );
     sops.write("ours.yaml", &ours);
     let plain = sops.run(&["decrypt", "ours.yaml"]);
-    // The comments of list items are items to the tool, and go with our first write.
+    // `sops` stores comments of list items as items, and our first write drops them.
     for (comment, stays) in [
         ("# Above what is encrypted.", true),
         ("# Above a key.", true),
@@ -189,27 +189,27 @@ fn comments_on_list_items_and_encrypted_ones_break_nothing() {
     ] {
         assert_eq!(plain.contains(comment), stays, "{comment} in\n{plain}");
     }
-    // And once more by the real tool, on what we wrote.
+    // Run `sops` again on our output.
     sops.run(&["set", "ours.yaml", "[\"spec\"][\"user\"]", "\"third-user\""]);
-    let again = person.open(&sops.read("ours.yaml"));
+    let again = holder.open(&sops.read("ours.yaml"));
     assert_eq!(again["spec"]["user"], "third-user");
     assert_eq!(again["spec"]["list"], wanted["spec"]["list"]);
 }
 
 #[test]
-fn after_an_edit_by_the_real_tool_an_unchanged_secret_is_left_alone() {
-    let person = Person::new();
-    let sops = RealSops::new(&person.key);
-    let mut bed = Bed::new(&person);
+fn an_unchanged_secret_is_not_rewritten_after_a_sops_edit() {
+    let holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let mut fixture = Fixture::new(&holder);
     let five = |c: &str| json!({"a": "QQ==", "b": "Qg==", "c": c, "d": "RA==", "e": "RQ=="});
-    bed.apply(&[secret("s", &five("Qw=="))]);
-    sops.write("s.yaml", &bed.text(&path("s")));
+    fixture.apply(&[secret("s", &five("Qw=="))]);
+    sops.write("s.yaml", &fixture.text(&path("s")));
     sops.run(&["set", "s.yaml", "[\"data\"][\"c\"]", "\"ZWxzZQ==\""]);
     let edited = sops.read("s.yaml");
-    bed.put(&path("s"), &edited);
-    assert!(bed.plan(&[secret("s", &five("ZWxzZQ=="))]).is_empty());
-    bed.apply(&[secret("s", &five("TmV3"))]);
-    let after = bed.text(&path("s"));
+    fixture.put(&path("s"), &edited);
+    assert!(fixture.plan(&[secret("s", &five("ZWxzZQ=="))]).is_empty());
+    fixture.apply(&[secret("s", &five("TmV3"))]);
+    let after = fixture.text(&path("s"));
     assert_eq!(sops.decrypt(&after)["data"], five("TmV3"));
     for key in ["  a:", "  b:", "  d:", "  e:", "enc: |"] {
         let line = |text: &str| {
@@ -222,44 +222,44 @@ fn after_an_edit_by_the_real_tool_an_unchanged_secret_is_left_alone() {
 }
 
 #[test]
-fn the_bytes_of_every_value_come_back_as_they_were() {
-    let person = Person::new();
-    let sops = RealSops::new(&person.key);
-    let mut bed = Bed::new(&person);
+fn secret_values_round_trip_byte_for_byte() {
+    let holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let mut fixture = Fixture::new(&holder);
     let data = json!({
-        // The start of a Java key store, text that is base64 itself, nothing, and a line with its end.
+        // A Java keystore header, a base64 string, an empty value and a line with its newline.
         "k.jks": "/u3+7QAAAAIAAAAB", "b": "YUdWc2JHOD0=", "e": "", "line": "b25lIGxpbmUK", "n": "MDA3",
     });
     let live = secret("b", &data);
-    bed.apply(std::slice::from_ref(&live));
-    let opened = sops.decrypt(&bed.text(&path("b")));
+    fixture.apply(std::slice::from_ref(&live));
+    let opened = sops.decrypt(&fixture.text(&path("b")));
     assert_eq!(opened["data"], data);
     assert_eq!(opened.get("stringData"), None);
-    assert!(bed.plan(&[live]).is_empty());
+    assert!(fixture.plan(&[live]).is_empty());
 }
 
 #[test]
-fn a_file_keeps_the_form_that_it_has() {
-    let mut person = Person::new();
-    let sops = RealSops::new(&person.key);
-    let mut bed = Bed::new(&person);
+fn a_file_keeps_its_use_of_string_data() {
+    let mut holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    let mut fixture = Fixture::new(&holder);
     let written: Map<String, Value> = map(json!({
         "apiVersion": "v1", "kind": "Secret", "type": "Opaque",
         "metadata": {"name": "login", "namespace": "team-a"},
         "data": {"binary": "/u3+7Q=="}, "stringData": {"password": "aGVsbG8=", "line": "one\n"},
     }));
-    let text = person.encrypt_new(&secret_id(), &written);
-    bed.put(&path("login"), &text);
-    // The server holds all of it under data.
+    let text = holder.encrypt_new(&secret_id(), &written);
+    fixture.put(&path("login"), &text);
+    // The API server returns all values under `data`.
     let live = |password: &str| {
         secret(
             "login",
             &json!({"binary": "/u3+7Q==", "password": password, "line": "b25lCg=="}),
         )
     };
-    assert!(bed.plan(&[live("YUdWc2JHOD0=")]).is_empty());
-    bed.apply(&[live("b3RoZXI=")]);
-    let opened = sops.decrypt(&bed.text(&path("login")));
+    assert!(fixture.plan(&[live("YUdWc2JHOD0=")]).is_empty());
+    fixture.apply(&[live("b3RoZXI=")]);
+    let opened = sops.decrypt(&fixture.text(&path("login")));
     assert_eq!(opened["stringData"]["line"], "one\n");
     let mut held = opened["data"].as_object().unwrap().clone();
     let stated = opened["stringData"].as_object().unwrap();
@@ -267,6 +267,6 @@ fn a_file_keeps_the_form_that_it_has() {
     let password = stated.get("password").cloned();
     assert_eq!(password, Some(json!("other")), "{opened:?}");
     assert!(held.is_empty(), "{held:?}");
-    let document = bed.text(&path("login"));
+    let document = fixture.text(&path("login"));
     assert!(EncryptedDocument::read(&document).is_ok());
 }
