@@ -20,24 +20,20 @@ use testkit::GitServer;
 use tokio_util::sync::CancellationToken;
 
 /// The repository URL. It is set only in the child process.
-const ROLE: &str = "LOOK_THROUGH_PROXY";
-const AUTHORITY: &str = "LOOK_THROUGH_PROXY_AUTHORITY";
+const ROLE: &str = "PROXY_TEST_URL";
+const AUTHORITY: &str = "PROXY_TEST_CA";
 /// `user:secret` as a proxy authorization header.
 const AUTHORIZATION: &str = "proxy-authorization: Basic dXNlcjpzZWNyZXQ=";
 
 /// The child process: runs ls-remote and prints the result.
-#[test]
-fn ls_remote() {
-    let Ok(url) = std::env::var(ROLE) else {
-        return;
-    };
+fn ls_remote(url: &str) {
     drop(rustls::crypto::ring::default_provider().install_default());
     let authority = std::env::var(AUTHORITY).unwrap();
     let data = SecretData::from([("ca.crt".to_owned(), authority.into_bytes())]);
     let endpoint = Endpoint {
         trust: TlsTrust::from_secret_data(&data).unwrap(),
         proxy: ProxyPolicy::FromEnvironment,
-        ..endpoint(&url)
+        ..endpoint(url)
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
@@ -47,7 +43,7 @@ fn ls_remote() {
     let handle = runtime.handle().clone();
     let mut remote = HttpRemote::new(&endpoint, handle, CancellationToken::new()).unwrap();
     match remote.ls_remote() {
-        Ok(_) => println!("\nlooked"),
+        Ok(_) => println!("\nsucceeded"),
         Err(error) => println!("\nfailed: {error}"),
     }
 }
@@ -135,6 +131,9 @@ fn serve(mut client: TcpStream, tunnels: &AtomicUsize) {
 
 #[test]
 fn https_proxy_is_used_with_its_credentials_unless_no_proxy_matches() {
+    if let Ok(url) = std::env::var(ROLE) {
+        return ls_remote(&url);
+    }
     let server = GitServer::builder().tls().start().unwrap();
     let origin = server.create_repository("app").unwrap();
     origin.seed(&[("a.yaml", "a: 1\n")]).unwrap();
@@ -152,16 +151,20 @@ fn https_proxy_is_used_with_its_credentials_unless_no_proxy_matches() {
         .next()
         .unwrap();
     let cases = [
-        (&right, "", "looked", true),
-        (&right, "example.com,10.0.0.0/8", "looked", true),
-        (&right, host, "looked", false),
-        (&right, "10.0.0.0/8,127.0.0.0/8", "looked", false),
+        (&right, "", "succeeded", true),
+        (&right, "example.com,10.0.0.0/8", "succeeded", true),
+        (&right, host, "succeeded", false),
+        (&right, "10.0.0.0/8,127.0.0.0/8", "succeeded", false),
         (&wrong, "", "failed: the host cannot be reached", false),
     ];
     for (address, except, expected, is_used) in cases {
         let before = proxy.tunnels.load(Ordering::SeqCst);
         let child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "proxy::ls_remote", "--nocapture"])
+            .args([
+                "--exact",
+                "proxy::https_proxy_is_used_with_its_credentials_unless_no_proxy_matches",
+                "--nocapture",
+            ])
             .env(ROLE, &url)
             .env(AUTHORITY, &authority)
             .env("HTTPS_PROXY", address)

@@ -14,6 +14,12 @@ use crate::writer::support::{Directories, Edit, Writer};
 
 /// Set only in the child process: the data directory, the repository URL and each author's first edit number.
 pub(crate) const ROLE: &str = "BRANCH_WRITER_PROCESS";
+/// Selects the test that becomes the child process when [`ROLE`] is set.
+pub(crate) const CHILD_ARGUMENTS: [&str; 3] = [
+    "--exact",
+    "writer::kills::after_kills_every_accepted_edit_is_in_git_once_by_its_author",
+    "--nocapture",
+];
 /// The default for `JOURNAL_KILLS`.
 const KILLS: u64 = 15;
 /// How many edits each person makes in quick succession after a start.
@@ -40,11 +46,7 @@ impl Rng {
 }
 
 /// The child process. It prints each edit when it is offered and when it is accepted.
-#[test]
-fn writer_process() {
-    let Ok(role) = std::env::var(ROLE) else {
-        return;
-    };
+fn writer_process(role: &str) {
     let [data, url, first @ ..] = &role.split(' ').collect::<Vec<_>>()[..] else {
         panic!("{role}")
     };
@@ -81,7 +83,7 @@ fn writer_process() {
 
 fn start(role: &str) -> (Child, mpsc::Receiver<String>) {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "writer::kills::writer_process", "--nocapture"])
+        .args(CHILD_ARGUMENTS)
         .env(ROLE, role)
         .stdout(Stdio::piped())
         .stderr(Stdio::inherit())
@@ -124,6 +126,9 @@ impl Progress {
 
 #[test]
 fn after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
+    if let Ok(role) = std::env::var(ROLE) {
+        return writer_process(&role);
+    }
     let seed = from_environment("JOURNAL_SEED", 20_261_130);
     let kills = from_environment("JOURNAL_KILLS", KILLS);
     eprintln!("seed {seed}, {kills} kills");
@@ -171,7 +176,7 @@ fn after_kills_every_accepted_edit_is_in_git_once_by_its_author() {
         recovered += dirs.journal().recover().deliveries.len();
     }
     finish(&data, &url);
-    classify(&reported, &history::edits(&server, "platform"));
+    assert_history(&reported, &history::edits(&server, "platform"));
     eprintln!(
         "{} edits accepted, {} handed over; {recovered} came out of the journal, {published} lives published",
         reported.accepted.len(),
@@ -191,7 +196,7 @@ fn finish(data: &Path, url: &str) {
     assert!(recovered.deliveries.is_empty(), "{recovered:?}");
 }
 
-fn classify(reported: &Progress, edits: &[Edit]) {
+fn assert_history(reported: &Progress, edits: &[Edit]) {
     let mut found: BTreeMap<(String, u64), u32> = BTreeMap::new();
     let mut newest: BTreeMap<&str, u64> = BTreeMap::new();
     for edit in edits {

@@ -9,11 +9,8 @@ use testkit::{GitServer, Workbench, wait};
 const EDITS: usize = 40;
 
 #[test]
+#[ignore = "needs strace; runs in the suite journal"]
 fn changes_are_fsynced_before_they_are_acknowledged() {
-    if std::env::var_os("JOURNAL_TRACE").is_none() {
-        eprintln!("not traced: JOURNAL_TRACE is not set");
-        return;
-    }
     let server = GitServer::start().unwrap();
     let repository = server.create_repository("platform").unwrap();
     repository.seed(&[("README.md", "a platform\n")]).unwrap();
@@ -37,7 +34,7 @@ fn changes_are_fsynced_before_they_are_acknowledged() {
         ])
         .arg(&trace)
         .arg(std::env::current_exe().unwrap())
-        .args(["--exact", "writer::kills::writer_process", "--nocapture"])
+        .args(crate::writer::kills::CHILD_ARGUMENTS)
         .env(crate::writer::kills::ROLE, role)
         .stdout(Stdio::null())
         .process_group(0)
@@ -54,10 +51,10 @@ fn changes_are_fsynced_before_they_are_acknowledged() {
         .status()
         .unwrap();
     traced.wait().unwrap();
-    classify(&enough.unwrap());
+    assert_synced_first(&enough.unwrap());
 }
 
-fn classify(trace: &str) {
+fn assert_synced_first(trace: &str) {
     let lines: Vec<&str> = trace.lines().collect();
     let mut checked = 0;
     for (accepted, line) in lines.iter().enumerate() {
