@@ -257,7 +257,7 @@ impl fmt::Debug for EncryptedDocument {
         let recipients: Vec<_> = self.recipients().collect();
         write!(
             f,
-            "SealedDocument({} bytes, {recipients:?})",
+            "EncryptedDocument({} bytes, {recipients:?})",
             self.text.len()
         )
     }

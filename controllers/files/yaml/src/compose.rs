@@ -127,7 +127,7 @@ impl<E: Events> Builder<'_, E> {
         let root = self.node(event, range, 0)?;
         let (event, range) = self.events.next()?;
         if event != Event::DocumentEnd {
-            return Err(self.error(range.start, "the document does not end"));
+            return Err(self.error(range.start, "the end of the document was expected"));
         }
         let problem = self.problem.take().map(|(kind, offset)| Problem {
             kind,

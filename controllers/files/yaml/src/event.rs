@@ -186,7 +186,7 @@ impl<'a> LibyamlEvents<'a> {
                 version_directive: Some(version),
                 ..
             } if (version.major, version.minor) != (1, 1) => {
-                Err(self.error(range.start, "only %YAML 1.1 is understood"))
+                Err(self.error(range.start, "only %YAML 1.1 is supported"))
             }
             EventData::Scalar {
                 style: ScalarStyle::DoubleQuoted,

@@ -61,7 +61,7 @@ pub enum RemoteError {
         detail: String,
     },
     /// A redirect that is not allowed.
-    #[error("the server redirects, and the redirect is not followed: {rule}")]
+    #[error("HTTP redirect not followed: {rule}")]
     Redirect {
         /// The rule that the redirect breaks.
         rule: &'static str,
@@ -115,7 +115,9 @@ pub enum RemoteError {
         text: String,
     },
     /// The server lacks our commit's ancestors, so the local store is out of date.
-    #[error("the server lacks the history below our commit; the local store must be fetched again")]
+    #[error(
+        "the server lacks the ancestors of the pushed commit; the local store must be fetched again"
+    )]
     HistoryMissing,
     /// The server rejected our SSH key.
     #[error(

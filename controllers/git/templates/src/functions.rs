@@ -166,7 +166,7 @@ fn index(value: &Value, key: &Value) -> Result<Value, String> {
             Ok(entries.get(&**name).unwrap_or(missing).clone())
         }
         _ => Err(format!(
-            "index cannot take {} of {}",
+            "cannot use {} as an index into {}",
             key.kind(),
             value.kind()
         )),

@@ -63,7 +63,7 @@ impl<'a> Run<'a> {
             self.text = self.text.saturating_add(value.text_bytes());
         }
         if self.text > MOST_TEXT {
-            let problem = format!("the template works on more than {MOST_TEXT} bytes of text");
+            let problem = format!("the template processes more than {MOST_TEXT} bytes of text");
             return Err(OffsetError::new(at, problem));
         }
         Ok(())

@@ -150,7 +150,7 @@ impl Session for HttpSession {
             return Ok(self.reader(response, (limit, "the list of refs")));
         }
         Err(RemoteError::Redirect {
-            rule: "there are too many in a row",
+            rule: "too many redirects",
         })
     }
 
@@ -336,7 +336,7 @@ fn authorization(credential: &Credential) -> Result<Option<HeaderValue>, RemoteE
         Credential::Bearer(token) => format!("Bearer {}", token.expose()),
         Credential::SshKey(_) => {
             return Err(RemoteError::Unsupported {
-                what: "an SSH key cannot open an HTTP session",
+                what: "an SSH key cannot authenticate over HTTP",
             });
         }
     };

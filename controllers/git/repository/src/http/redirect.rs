@@ -37,7 +37,7 @@ impl BaseUrl {
     /// Returns the base that a redirect of `resource` leads to, or the rule that it breaks.
     pub(super) fn redirected(&self, resource: &str, location: &str) -> Result<Self, &'static str> {
         let requested =
-            Url::parse(&self.join(resource)).map_err(|_| "its own address is not a URL")?;
+            Url::parse(&self.join(resource)).map_err(|_| "the request URL is invalid")?;
         let target = requested
             .join(location)
             .map_err(|_| "its target is not a URL")?;
@@ -50,7 +50,7 @@ impl BaseUrl {
             .as_str()
             .strip_suffix(resource)
             .and_then(|base| base.strip_suffix('/'))
-            .ok_or("its target is not the same resource of another repository address")?;
+            .ok_or("its target is not the same Git endpoint under another repository URL")?;
         let base = Url::parse(base).map_err(|_| "its target is not a URL")?;
         Ok(Self::new(base))
     }
@@ -109,12 +109,12 @@ mod tests {
             (
                 from,
                 "https://git.example/login?next=x".to_owned(),
-                Err("its target is not the same resource of another repository address"),
+                Err("its target is not the same Git endpoint under another repository URL"),
             ),
             (
                 from,
                 "https://git.example/a/info/refs?service=git-receive-pack".to_owned(),
-                Err("its target is not the same resource of another repository address"),
+                Err("its target is not the same Git endpoint under another repository URL"),
             ),
         ];
         for (from, location, expected) in cases {

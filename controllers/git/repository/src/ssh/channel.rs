@@ -277,7 +277,8 @@ impl Inbox {
             Some(ChannelMsg::ExitStatus { exit_status }) => self.status = Some(exit_status),
             Some(ChannelMsg::ExitSignal { .. }) => self.status = Some(u32::MAX),
             Some(ChannelMsg::Failure) => {
-                self.words.extend_from_slice(b"it does not run the command");
+                self.words
+                    .extend_from_slice(b"the SSH exec request was rejected");
                 self.status = Some(u32::MAX);
                 (self.silent, self.closed) = (true, true);
             }
@@ -312,14 +313,14 @@ impl Inbox {
         let words = text::spoken(&self.words);
         match status {
             None if self.lost => Some(RemoteError::Unreachable {
-                detail: "the connection broke".to_owned(),
+                detail: "the connection was lost".to_owned(),
             }),
             None => None,
             Some(status) => Some(RemoteError::HostSaid {
                 text: match (status, words.is_empty()) {
                     (u32::MAX, false) => words,
-                    (u32::MAX, true) => "its service was killed".to_owned(),
-                    (_, true) => format!("its service ended with status {status}"),
+                    (u32::MAX, true) => "the remote Git process was killed".to_owned(),
+                    (_, true) => format!("the remote Git process exited with status {status}"),
                     (_, false) => format!("{words} (status {status})"),
                 },
             }),

@@ -23,10 +23,10 @@ const CLIENT: &str = concat!("SSH-2.0-gitops-reverser_", env!("CARGO_PKG_VERSION
 /// What is waited for first.
 const NO_CONNECTION: &str = "no connection";
 /// The same where the environment names a proxy; ends as [`DIRECT`] does.
-const NO_CONNECTION_BESIDE_A_PROXY: &str = "no connection; SSH does not go through the proxy of the environment: allow direct access to the host, or use an \
+const NO_CONNECTION_BESIDE_A_PROXY: &str = "no connection; SSH ignores the proxy environment variables: allow direct access to the host, or use an \
  https URL";
 /// What is said where the environment names a proxy.
-const DIRECT: &str = "SSH does not go through the proxy of the environment: allow direct access to the host, or use an https URL";
+const DIRECT: &str = "SSH ignores the proxy environment variables: allow direct access to the host, or use an https URL";
 /// The variables that name a proxy, also in small letters.
 const PROXIES: [&str; 3] = ["HTTPS_PROXY", "HTTP_PROXY", "ALL_PROXY"];
 /// How long nothing has to come before we ask whether the host is still there.
@@ -126,7 +126,7 @@ impl Connection {
             AuthResult::Failure {
                 remaining_methods, ..
             } if remaining_methods.is_empty() => Err(RemoteError::Unreachable {
-                detail: "the connection broke during the login".to_owned(),
+                detail: "the connection was lost during the login".to_owned(),
             }),
             AuthResult::Failure { .. } => {
                 let bye = self.session.disconnect(Disconnect::ByApplication, "", "");

@@ -206,7 +206,7 @@ impl Store {
         let bytes = pack.encode(Receiver::HasBases)?;
         let never = AtomicBool::new(false);
         let written = self.write_pack(&mut bytes.as_slice(), &mut gix::progress::Discard, &never);
-        written.map_err(|error| self.write_error("taking a pack", &error))
+        written.map_err(|error| self.write_error("storing a pack", &error))
     }
 
     /// Adds the commits of a successfully pushed attempt. They are written in batches, before the next fetch, or on

@@ -300,7 +300,7 @@ impl Objects {
             return Ok(None);
         };
         if data.kind != kind {
-            return Err(damaged(&self.dir, format!("object {id} is no {kind}")));
+            return Err(damaged(&self.dir, format!("object {id} is not a {kind}")));
         }
         data.verify_checksum(id).map_err(|_| {
             damaged(

@@ -22,7 +22,7 @@ pub(crate) enum Packet {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PacketError {
     /// The stream could not be read.
-    #[error("the stream broke")]
+    #[error("cannot read the stream")]
     Read(#[source] io::Error),
     /// The stream ends inside a packet.
     #[error("the stream ends inside a packet line")]

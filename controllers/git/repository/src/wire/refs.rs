@@ -85,7 +85,9 @@ pub(crate) fn read_greeting<R: Read>(
         .and_then(|line| line.strip_prefix(b"# service="))
     {
         if announced != service.as_bytes() {
-            return Err(RefsError::Malformed("the server announces another service"));
+            return Err(RefsError::Malformed(
+                "the server advertises a different service",
+            ));
         }
         if packets.next()? != Some(Packet::Flush) {
             return Err(RefsError::Malformed("no flush after the announcement"));

@@ -130,7 +130,9 @@ impl Cycle<'_> {
         let (Some(base_commit), Some(projection)) =
             (self.git.base_commit.clone(), self.git.projection.as_ref())
         else {
-            return Err(store_error("nothing is prepared to be pushed".to_owned()));
+            return Err(store_error(
+                "there are no prepared commits to push".to_owned(),
+            ));
         };
         let Some(new) = projection.attempt.tip().cloned() else {
             return Err(store_error("the prepared commits have no tip".to_owned()));

@@ -273,7 +273,7 @@ impl BranchState {
         let usable = position.filter(|at| *at >= attempt.position.max(tips.newest_foreign));
         let Some(position) = usable.filter(|_| !self.is_winding_down()) else {
             let message = format!(
-                "the applier's source is at commit {}, and commit {} is to be applied",
+                "the applier's source is at commit {} instead of the requested commit {}",
                 commit.short(),
                 attempt.commit.short()
             );

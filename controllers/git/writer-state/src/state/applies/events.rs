@@ -463,7 +463,7 @@ impl Applier {
             };
             // Without an answer, keeping a document is the smaller harm.
             if writer.is_none() && is_leaving {
-                let cause = "the target's settings changed before its writer was known";
+                let cause = "the target's settings changed before the removal was attributed to a user or the applier";
                 parked.evidence.objection = Some(cause.to_owned());
                 parked.answer = Some(RemovalAnswer::Unexplained);
             }

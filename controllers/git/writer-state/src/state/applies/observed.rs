@@ -392,7 +392,7 @@ impl Seen {
 
 fn unreadable(what: &str, delivery: &Delivery) -> Option<String> {
     (!delivery.author.is_person())
-        .then(|| format!("{what} cannot be read, and no person is known to have done this"))
+        .then(|| format!("{what} cannot be read, and the removal is not attributed to a user"))
 }
 
 impl BranchState {

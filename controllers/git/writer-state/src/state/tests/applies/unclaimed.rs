@@ -48,7 +48,7 @@ fn an_applier_that_is_deleted_or_changed_removes_no_document() {
     for (state, cause) in [
         (ApplierState::Gone, "is deleted"),
         (ApplierState::Elsewhere, "does not apply this folder"),
-        (ApplierState::Unreadable, "no person is known"),
+        (ApplierState::Unreadable, "not attributed to a user"),
         (ApplierState::Applying, "does not apply the object any more"),
     ] {
         let mut sim = start_simulation();
