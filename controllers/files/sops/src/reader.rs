@@ -29,10 +29,10 @@ pub(crate) enum Anchors {
 }
 
 /// The maximum number of nodes, which bounds alias expansion.
-const MOST_NODES: usize = 200_000;
+const MAX_NODES: usize = 200_000;
 
 /// The maximum nesting depth.
-const DEEPEST: usize = 200;
+const MAX_DEPTH: usize = 200;
 
 /// Reads a text that holds exactly one document.
 pub(crate) fn read(text: &str, anchors: Anchors) -> Result<Node, SyntaxError> {
@@ -97,7 +97,7 @@ impl Reader<'_> {
     fn node(&mut self, event: Event) -> Result<Node, SyntaxError> {
         self.depth += 1;
         self.nodes += 1;
-        if self.nodes > MOST_NODES || self.depth > DEEPEST {
+        if self.nodes > MAX_NODES || self.depth > MAX_DEPTH {
             return Err(refuse(&event, "the document has too many nodes"));
         }
         let anchor = self.anchor(&event)?;

@@ -125,7 +125,7 @@ fn receive(
     }
 }
 
-/// Runs the fetch protocol. `remaining` is the remaining byte budget for objects, and is updated.
+/// Runs the fetch protocol. `remaining` is the byte budget for objects, and is updated.
 fn run_protocol(
     mut transport: Box<dyn GixTransport>,
     store: &Store,

@@ -19,7 +19,7 @@ use crate::error::StoreError;
 use crate::store::{Derivation, Objects};
 
 /// The maximum directory depth, which keeps the recursion within the stack.
-const DEEPEST: usize = 128;
+const MAX_DEPTH: usize = 128;
 /// The number of cached root trees: the published one, the pending one, and a few for replays.
 const KEPT: usize = 4;
 
@@ -101,7 +101,7 @@ impl Snapshots {
         let root = match known.and_then(|at| self.0.remove(at)) {
             Some(root) => root,
             // The newest is the one that this one was most probably made from.
-            None => directory(objects, id, "", DEEPEST, self.0.back())?,
+            None => directory(objects, id, "", MAX_DEPTH, self.0.back())?,
         };
         if self.0.len() == KEPT {
             self.0.pop_front();
@@ -119,7 +119,7 @@ fn tree_id(directory: &Directory) -> Option<TreeId> {
 /// Rejects a folder path that passes through a non-directory or exceeds the depth limit.
 fn check_way(files: &Files, folder: &FolderPath) -> Result<(), StoreError> {
     let depth = folder.as_repo_path().map_or(0, |path| path.parts().count());
-    let mut is_blocked = depth > DEEPEST;
+    let mut is_blocked = depth > MAX_DEPTH;
     let mut way = folder.as_repo_path().cloned();
     while let Some(path) = way {
         is_blocked |= files.get(&path).is_some();

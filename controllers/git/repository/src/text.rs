@@ -1,7 +1,7 @@
 //! Sanitizes server messages for display.
 
 /// The maximum length of a displayed server message, in characters.
-const LONGEST: usize = 512;
+const MAX_LENGTH: usize = 512;
 
 /// What hosts and Git itself write before each line of an explanation.
 const LABELS: [&str; 3] = ["remote:", "error:", "Gitea:"];
@@ -46,14 +46,14 @@ pub(crate) fn shown(bytes: &[u8]) -> String {
             line.push_str(&without_secrets(word));
         }
         before = word;
-        if line.len() > 4 * LONGEST {
+        if line.len() > 4 * MAX_LENGTH {
             break;
         }
     }
-    if line.chars().count() <= LONGEST {
+    if line.chars().count() <= MAX_LENGTH {
         return line;
     }
-    let cut: String = line.chars().take(LONGEST - 1).collect();
+    let cut: String = line.chars().take(MAX_LENGTH - 1).collect();
     format!("{}…", cut.trim_end())
 }
 
@@ -213,7 +213,7 @@ mod tests {
     #[test]
     fn a_long_message_is_truncated() {
         let shown = shown(&b"word ".repeat(100_000));
-        assert!(shown.chars().count() <= LONGEST, "{}", shown.len());
+        assert!(shown.chars().count() <= MAX_LENGTH, "{}", shown.len());
         assert!(shown.ends_with('…'));
     }
 }

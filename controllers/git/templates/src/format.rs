@@ -3,7 +3,7 @@
 use super::value::Value;
 
 /// The maximum width of a format verb.
-const WIDEST: usize = 1000;
+const MAX_WIDTH: usize = 1000;
 
 /// Formats a value as `{{ . }}` does.
 pub(super) fn plain(value: &Value) -> Result<String, String> {
@@ -220,10 +220,10 @@ fn number(text: &str) -> Result<(Option<usize>, &str), String> {
     if end == 0 {
         return Ok((None, text));
     }
-    let value = text[..end].parse().ok().filter(|value| *value <= WIDEST);
+    let value = text[..end].parse().ok().filter(|value| *value <= MAX_WIDTH);
     match value {
         Some(value) => Ok((Some(value), &text[end..])),
-        None => Err(format!("printf supports no width above {WIDEST}")),
+        None => Err(format!("printf supports no width above {MAX_WIDTH}")),
     }
 }
 

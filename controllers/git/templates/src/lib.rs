@@ -21,7 +21,7 @@ use std::fmt;
 pub use value::{Object, Value};
 
 /// The longest template, in bytes.
-const LONGEST: usize = 64 * 1024;
+const MAX_LENGTH: usize = 64 * 1024;
 
 /// A parsed template.
 #[derive(Clone)]
@@ -73,8 +73,8 @@ impl Template {
     /// # Errors
     /// Returns the first invalid or unsupported construct.
     pub fn read(source: &str) -> Result<Self, TemplateError> {
-        if source.len() > LONGEST {
-            let problem = format!("the template is longer than {LONGEST} bytes");
+        if source.len() > MAX_LENGTH {
+            let problem = format!("the template is longer than {MAX_LENGTH} bytes");
             return Err(OffsetError::new(0, problem).within(source));
         }
         let nodes = lex::tokens(source).and_then(parse::parse);

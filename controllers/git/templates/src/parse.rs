@@ -6,7 +6,7 @@ use super::lex::{Placed, Token};
 use super::tree::{Branch, Command, Control, Node, Operand, Pipeline, Target};
 
 /// How deep controls and parentheses may be nested.
-const DEEPEST: usize = 50;
+const MAX_DEPTH: usize = 50;
 
 /// Parses tokens into nodes.
 pub(super) fn parse(tokens: Vec<Placed>) -> Result<Vec<Node>, OffsetError> {
@@ -98,8 +98,8 @@ impl Parser {
         at: usize,
         work: impl FnOnce(&mut Self) -> Result<T, OffsetError>,
     ) -> Result<T, OffsetError> {
-        if self.depth == DEEPEST {
-            let problem = format!("nesting deeper than {DEEPEST} is not supported");
+        if self.depth == MAX_DEPTH {
+            let problem = format!("nesting deeper than {MAX_DEPTH} is not supported");
             return Err(OffsetError::new(at, problem));
         }
         self.depth += 1;

@@ -7,11 +7,11 @@ use super::tree::{Branch, Command, Control, Node, Operand, Pipeline, Target};
 use super::value::Value;
 
 /// The maximum number of nodes executed in one run.
-const MOST_STEPS: usize = 1_000_000;
+const MAX_STEPS: usize = 1_000_000;
 /// How many bytes one run may print.
-const MOST_OUTPUT: usize = 64 << 10;
+const MAX_OUTPUT: usize = 64 << 10;
 /// The maximum total size of the strings passed to functions in one run, which bounds memory use.
-const MOST_TEXT: usize = 16 << 20;
+const MAX_TEXT: usize = 16 << 20;
 
 /// Executes nodes and returns what they print.
 pub(super) fn run(nodes: &[Node], root: Value) -> Result<String, OffsetError> {
@@ -41,16 +41,16 @@ impl<'a> Run<'a> {
 
     fn steps(&mut self, count: usize, at: usize) -> Result<(), OffsetError> {
         self.steps = self.steps.saturating_add(count);
-        if self.steps > MOST_STEPS {
-            let problem = format!("the template takes more than {MOST_STEPS} steps");
+        if self.steps > MAX_STEPS {
+            let problem = format!("the template takes more than {MAX_STEPS} steps");
             return Err(OffsetError::new(at, problem));
         }
         Ok(())
     }
 
     fn print(&mut self, text: &str, at: usize) -> Result<(), OffsetError> {
-        if self.output.len().saturating_add(text.len()) > MOST_OUTPUT {
-            let problem = format!("the message is longer than {MOST_OUTPUT} bytes");
+        if self.output.len().saturating_add(text.len()) > MAX_OUTPUT {
+            let problem = format!("the message is longer than {MAX_OUTPUT} bytes");
             return Err(OffsetError::new(at, problem));
         }
         self.output.push_str(text);
@@ -62,8 +62,8 @@ impl<'a> Run<'a> {
         for value in values {
             self.text = self.text.saturating_add(value.text_bytes());
         }
-        if self.text > MOST_TEXT {
-            let problem = format!("the template processes more than {MOST_TEXT} bytes of text");
+        if self.text > MAX_TEXT {
+            let problem = format!("the template processes more than {MAX_TEXT} bytes of text");
             return Err(OffsetError::new(at, problem));
         }
         Ok(())

@@ -78,9 +78,9 @@ impl FromStr for Recipient {
 
 /// Returns the part of an invalid recipient that is safe to show: the start of its first word.
 fn shown(text: &str) -> String {
-    const LONGEST: usize = 128;
+    const MAX_LENGTH: usize = 128;
     let word = text.split_whitespace().next().unwrap_or_default();
-    let word: String = word.chars().take(LONGEST).collect();
+    let word: String = word.chars().take(MAX_LENGTH).collect();
     if word.len() < text.len() {
         format!("{word} …")
     } else {

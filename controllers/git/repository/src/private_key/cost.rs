@@ -7,17 +7,17 @@ use russh::keys::PrivateKey;
 use russh::keys::ssh_key::Kdf;
 
 /// The maximum bcrypt rounds. `ssh-keygen` uses 24 by default, and each takes a few milliseconds.
-const MOST_ROUNDS: u32 = 1024;
+const MAX_ROUNDS: u32 = 1024;
 /// The maximum PBKDF2 iterations, a few seconds of work. OpenSSL uses 2,048, and 600,000 are recommended.
-const MOST_ITERATIONS: u32 = 5_000_000;
+const MAX_ITERATIONS: u32 = 5_000_000;
 /// The most memory that scrypt may take, in bytes; OpenSSL takes 16 MiB.
-const MOST_MEMORY: u64 = 256 << 20;
+const MAX_MEMORY: u64 = 256 << 20;
 /// The maximum scrypt parallelization parameter.
-const MOST_PASSES: u16 = 16;
+const MAX_PASSES: u16 = 16;
 
 /// Returns whether decrypting the key would exceed the limits.
 pub(super) fn is_too_slow(key: &PrivateKey) -> bool {
-    matches!(key.kdf(), Kdf::Bcrypt { rounds, .. } if *rounds > MOST_ROUNDS)
+    matches!(key.kdf(), Kdf::Bcrypt { rounds, .. } if *rounds > MAX_ROUNDS)
 }
 
 /// The same check for an encrypted PKCS#8 key; `None` if the bytes are not one.
@@ -28,12 +28,12 @@ pub(super) fn is_too_slow_pkcs8(der: &[u8]) -> Option<bool> {
         return Some(false);
     };
     Some(match &parameters.kdf {
-        Pbes2Kdf::Pbkdf2(pbkdf2) => pbkdf2.iteration_count > MOST_ITERATIONS,
+        Pbes2Kdf::Pbkdf2(pbkdf2) => pbkdf2.iteration_count > MAX_ITERATIONS,
         Pbes2Kdf::Scrypt(scrypt) => {
             let blocks = scrypt
                 .cost_parameter
                 .saturating_mul(scrypt.block_size.into());
-            blocks.saturating_mul(128) > MOST_MEMORY || scrypt.parallelization > MOST_PASSES
+            blocks.saturating_mul(128) > MAX_MEMORY || scrypt.parallelization > MAX_PASSES
         }
         // Unknown derivation functions are rejected.
         _ => true,

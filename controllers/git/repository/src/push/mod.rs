@@ -21,7 +21,7 @@ use crate::wire::refs::{self, Capabilities, Greeting};
 use crate::wire::report::{self, Report, Verdict};
 
 /// The size limit of a push response, including side-band messages.
-const LONGEST_ANSWER: u64 = 4 << 20;
+const MAX_RESPONSE_BYTES: u64 = 4 << 20;
 /// The agent string sent to the server.
 const AGENT: &str = concat!("agent=gitops-reverser/", env!("CARGO_PKG_VERSION"));
 
@@ -137,7 +137,7 @@ impl<C: Session> ReadySession<'_, C> {
                 error: error.into(),
                 sent: Sent::Nothing,
             })?;
-        let limit = (LONGEST_ANSWER, "the response to a push");
+        let limit = (MAX_RESPONSE_BYTES, "the response to a push");
         let mut answer = self.session.call(body, limit)?;
         let (report, error) = report::read_report(&mut answer, side_band);
         let cause = error.map(|error| {

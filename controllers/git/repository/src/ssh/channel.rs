@@ -21,7 +21,7 @@ use crate::text;
 /// The number of bytes sent between deadline checks.
 const PIECE: usize = 32 * 1024;
 /// The most bytes that may come while we send.
-const MOST_UNREAD: usize = 4 << 20;
+const MAX_UNREAD_BYTES: usize = 4 << 20;
 /// The maximum number of bytes kept from stderr.
 const MAX_MESSAGE_BYTES: usize = 8 * 1024;
 /// How long a service may take to leave after its last byte.
@@ -141,7 +141,7 @@ impl ServiceChannel {
                     if inbox.has_left() {
                         return Ok(());
                     }
-                    if inbox.bytes > MOST_UNREAD {
+                    if inbox.bytes > MAX_UNREAD_BYTES {
                         let what = "data received while sending";
                         return Err(RemoteError::TooLarge { what });
                     }

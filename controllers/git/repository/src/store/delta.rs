@@ -3,9 +3,9 @@
 //! An edit changes few entries of a large tree. Tree entries compress poorly, so a delta is much cheaper to send.
 
 /// The most that one instruction copies, so that its size fits into two bytes.
-const LONGEST_COPY: usize = 0xffff;
+const MAX_COPY: usize = 0xffff;
 /// The most that one instruction inserts.
-const LONGEST_INSERT: usize = 0x7f;
+const MAX_INSERT: usize = 0x7f;
 
 /// A delta under construction, built in one pass over the base.
 #[derive(Default)]
@@ -62,7 +62,7 @@ impl Delta {
     fn write_copy(&mut self) {
         let (mut from, mut length) = std::mem::take(&mut self.copy);
         while length > 0 {
-            let size = length.min(LONGEST_COPY);
+            let size = length.min(MAX_COPY);
             let at = self.bytes.len();
             self.bytes.push(0x80);
             // A byte that is zero is left out, and its bit stays unset.
@@ -78,7 +78,7 @@ impl Delta {
     }
 
     fn write_insert(&mut self) {
-        for part in self.insert.chunks(LONGEST_INSERT) {
+        for part in self.insert.chunks(MAX_INSERT) {
             self.bytes.push(low_byte(part.len()));
             self.bytes.extend_from_slice(part);
         }

@@ -48,7 +48,7 @@ const BASE_REF: &str = "refs/reverser/base";
 const PACK_SLOTS: u16 = 1024;
 /// The memory limit for accepted objects that are not written yet. Batching keeps the number of packs low, but
 /// every branch may hold this much at rest.
-const MOST_WAITING: usize = 256 << 10;
+const MAX_WAITING: usize = 256 << 10;
 /// The limit on their total encoded size. Versions of a large tree share memory, but each is assembled and hashed
 /// when written, and they form one delta chain.
 const LARGEST_WAITING: usize = 32 << 20;
@@ -222,7 +222,7 @@ impl Store {
         self.waiting = tip.or(self.waiting.take());
         let sum =
             |of: fn(&NewObject) -> usize| self.objects.accepted().values().map(of).sum::<usize>();
-        if sum(NewObject::memory) > MOST_WAITING || sum(NewObject::size) > LARGEST_WAITING {
+        if sum(NewObject::memory) > MAX_WAITING || sum(NewObject::size) > LARGEST_WAITING {
             self.write_accepted()?;
         }
         Ok(())

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 /// The longest content of one line.
-pub(crate) const LONGEST_CONTENT: usize = 65_516;
+pub(crate) const MAX_PAYLOAD: usize = 65_516;
 
 /// One packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl<R: Read> PacketReader<R> {
             3 => return Err(PacketError::BadLength),
             whole => whole - 4,
         };
-        if content > LONGEST_CONTENT {
+        if content > MAX_PAYLOAD {
             return Err(PacketError::BadLength);
         }
         let mut data = vec![0; content];
@@ -75,10 +75,10 @@ impl<R: Read> PacketReader<R> {
     }
 }
 
-/// Appends one line. The content must be at most [`LONGEST_CONTENT`] bytes, which the callers' lines
+/// Appends one line. The content must be at most [`MAX_PAYLOAD`] bytes, which the callers' lines
 /// (an id, a branch name, a few words) always are.
 pub(crate) fn write_data(out: &mut Vec<u8>, content: &[u8]) {
-    debug_assert!(content.len() <= LONGEST_CONTENT, "a packet line overflows");
+    debug_assert!(content.len() <= MAX_PAYLOAD, "a packet line overflows");
     out.extend_from_slice(format!("{:04x}", content.len() + 4).as_bytes());
     out.extend_from_slice(content);
 }
@@ -138,7 +138,7 @@ mod tests {
         write_data(&mut bytes, b"hello\n");
         write_data(&mut bytes, b"");
         write_delimiter(&mut bytes);
-        write_data(&mut bytes, &vec![b'x'; LONGEST_CONTENT]);
+        write_data(&mut bytes, &vec![b'x'; MAX_PAYLOAD]);
         write_flush(&mut bytes);
         bytes.extend_from_slice(b"0002");
         assert_eq!(
@@ -147,7 +147,7 @@ mod tests {
                 Packet::Data(b"hello\n".to_vec()),
                 Packet::Data(Vec::new()),
                 Packet::Delimiter,
-                Packet::Data(vec![b'x'; LONGEST_CONTENT]),
+                Packet::Data(vec![b'x'; MAX_PAYLOAD]),
                 Packet::Flush,
                 Packet::ResponseEnd,
             ]

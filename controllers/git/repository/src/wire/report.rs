@@ -5,7 +5,7 @@ use std::io::Read;
 use super::packet::{self, Packet, PacketError, PacketReader};
 
 /// The most bytes of the report itself.
-const LONGEST_REPORT: usize = 64 * 1024;
+const MAX_REPORT_BYTES: usize = 64 * 1024;
 /// The maximum number of bytes kept from side-band messages. The rest is discarded.
 const MAX_MESSAGE_BYTES: usize = 8 * 1024;
 
@@ -95,7 +95,7 @@ fn demultiplex<R: Read>(
             Some(Packet::Flush | Packet::ResponseEnd | Packet::Delimiter) | None => return Ok(()),
         };
         match data.split_first() {
-            Some((1, content)) if inner.len() + content.len() <= LONGEST_REPORT => {
+            Some((1, content)) if inner.len() + content.len() <= MAX_REPORT_BYTES => {
                 inner.extend_from_slice(content);
             }
             Some((1, _)) => return Err(PacketError::BadLength),
@@ -129,7 +129,7 @@ fn read_lines<R: Read>(
             Some(Packet::Delimiter | Packet::ResponseEnd) | None => return Ok(()),
         };
         read += line.len();
-        if read > LONGEST_REPORT {
+        if read > MAX_REPORT_BYTES {
             return Err(PacketError::BadLength);
         }
         add_line(report, &String::from_utf8_lossy(packet::trimmed(&line)));

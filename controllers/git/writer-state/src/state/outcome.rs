@@ -72,7 +72,7 @@ impl BranchState {
                 self.trusted = true;
                 self.retry = None;
                 self.unanswered.clear();
-                self.resolve_doubts(now, &outcome.landed);
+                self.resolve_unconfirmed(now, &outcome.landed);
             }
             Some(cycle_error) => {
                 // Neither the branch nor its parent is there, so nothing has landed.
@@ -80,7 +80,7 @@ impl BranchState {
                 self.take_error(now, cycle_error);
                 self.retry_for_evictions(now);
                 if is_nowhere {
-                    self.resolve_doubts(now, &outcome.landed);
+                    self.resolve_unconfirmed(now, &outcome.landed);
                 }
             }
         }

@@ -209,7 +209,7 @@ impl Recovery {
 
 impl BranchState {
     /// Applies the result of checking which pushes landed, then handles the held messages.
-    pub(super) fn resolve_doubts(&mut self, now: Now, landed: &BTreeSet<CommitId>) {
+    pub(super) fn resolve_unconfirmed(&mut self, now: Now, landed: &BTreeSet<CommitId>) {
         if self.recovery.doubtful.is_empty() {
             return;
         }

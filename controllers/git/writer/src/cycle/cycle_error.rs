@@ -9,7 +9,7 @@ use status_store::PublicationErrorKind;
 use super::CycleError;
 
 /// Upper limit on a retry delay that the server requests.
-const LONGEST_ASKED_WAIT: u64 = 60 * 60 * 1000;
+const MAX_RETRY_AFTER: u64 = 60 * 60 * 1000;
 
 /// Classifies a remote error. Its message is kept, as it is safe to show.
 pub(super) fn from_remote(error: &RemoteError) -> CycleError {
@@ -25,7 +25,7 @@ pub(super) fn from_remote(error: &RemoteError) -> CycleError {
     let not_before = error
         .asked_wait()
         .and_then(|wait| u64::try_from(wait.as_millis()).ok())
-        .map(|wait| wait.min(LONGEST_ASKED_WAIT));
+        .map(|wait| wait.min(MAX_RETRY_AFTER));
     CycleError {
         kind,
         message: error.to_string(),

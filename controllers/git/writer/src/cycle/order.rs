@@ -102,7 +102,7 @@ impl Cycle<'_> {
             || self.git.base_commit.is_none();
         if needs_ls_remote {
             self.ls_remote()?;
-            if self.settle_doubtful()? {
+            if self.settle_unconfirmed()? {
                 return Ok(());
             }
             self.settle_unanswered()?;
@@ -163,7 +163,7 @@ impl Cycle<'_> {
                         None => self.ls_remote_for_absent()?,
                     }
                     // The branch may have been moved by our own push, accepted late by a slow server.
-                    if self.settle_doubtful()? {
+                    if self.settle_unconfirmed()? {
                         self.outcome.drafts.clear();
                         self.outcome.replayed.clear();
                         return Ok(());
@@ -221,7 +221,7 @@ impl Cycle<'_> {
 
     /// Determines which pushes of a previous writer landed. Returns whether any did, in which case the state machine
     /// must drop their writes before anything is planned.
-    fn settle_doubtful(&mut self) -> Result<bool, CycleError> {
+    fn settle_unconfirmed(&mut self) -> Result<bool, CycleError> {
         let base_commit = self.git.base_commit.as_ref();
         let Some(tip) = base_commit.and_then(|base_commit| base_commit.tip.clone()) else {
             return Ok(false);

@@ -9,7 +9,7 @@ const MARK: [u8; 4] = *b"\xf7grj";
 /// Mark, length and checksum.
 pub(super) const HEAD: usize = 12;
 /// Longer records are treated as damage; the largest Kubernetes object is far smaller.
-const LONGEST: usize = 64 << 20;
+const MAX_LENGTH: usize = 64 << 20;
 
 /// The position of one record in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,7 +71,7 @@ fn frame_at(bytes: &[u8], at: usize) -> Option<Frame> {
         return None;
     }
     let size = usize::try_from(u32::from_le_bytes(*length)).ok()?;
-    if size == 0 || size > LONGEST {
+    if size == 0 || size > MAX_LENGTH {
         return None;
     }
     let checked = bytes.get(at + HEAD..at + HEAD + size)?;

@@ -8,7 +8,7 @@ use crate::applier::{AppliedRevision, ApplierReport, OperationFacts, Trigger};
 use crate::state::{BranchState, CycleState, Targets, WriteId};
 
 const FIRST_BACKOFF: Millis = 10_000;
-const LONGEST_BACKOFF: Millis = 300_000;
+const MAX_BACKOFF: Millis = 300_000;
 /// How long a due apply waits for a requested snapshot, which may bring edits that the apply would revert.
 pub(super) const RESYNC_WAIT: Millis = 10_000;
 /// How many closed windows are kept for late events.
@@ -462,7 +462,7 @@ impl Applier {
     fn back_off(&mut self, now: Now, message: String, is_other_commit: bool) {
         let before = self.retry.take();
         let attempts = before.as_ref().map_or(0, |retry| retry.attempts);
-        let wait = model::time::backoff_millis(FIRST_BACKOFF, LONGEST_BACKOFF, attempts);
+        let wait = model::time::backoff_millis(FIRST_BACKOFF, MAX_BACKOFF, attempts);
         for followed in self
             .followed
             .values_mut()

@@ -306,14 +306,14 @@ fn the_first_of_two_unanswered_pushes_may_be_the_one_that_landed() {
 
 /// A ledger that records each push with the server's push count, and can be closed.
 struct RecordingLedger {
-    line: FakeRemote,
+    fake_remote: FakeRemote,
     noted: Arc<Mutex<Vec<(Sent, usize)>>>,
     ended: bool,
 }
 
 impl Ledger for RecordingLedger {
     fn note(&self, sent: &Sent) -> Result<(), LedgerClosed> {
-        let pushes = self.line.0.lock().unwrap().pushes;
+        let pushes = self.fake_remote.0.lock().unwrap().pushes;
         self.noted.lock().unwrap().push((sent.clone(), pushes));
         if self.ended {
             Err(LedgerClosed)
@@ -331,7 +331,7 @@ fn a_push_is_journaled_before_it_is_sent_and_not_sent_if_the_ledger_is_closed() 
     let noted = Arc::new(Mutex::new(Vec::new()));
     for ended in [true, false] {
         let notes = RecordingLedger {
-            line: fixture.line.clone(),
+            fake_remote: fixture.fake_remote.clone(),
             noted: Arc::clone(&noted),
             ended,
         };

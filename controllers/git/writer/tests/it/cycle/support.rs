@@ -307,7 +307,7 @@ impl Keyring for Keys {
 
 /// A `GitContext` and its fake server.
 pub(crate) struct Fixture {
-    pub line: FakeRemote,
+    pub fake_remote: FakeRemote,
     pub keyring: Keys,
     pub git_context: GitContext,
     pub folder: TempDir,
@@ -333,9 +333,9 @@ impl Fixture {
             fetches: None,
             _folder: server_folder,
         };
-        let line = FakeRemote(Arc::new(Mutex::new(server)));
+        let fake_remote = FakeRemote(Arc::new(Mutex::new(server)));
         let identity = identity(parent);
-        let remote: Box<dyn Remote> = Box::new(line.clone());
+        let remote: Box<dyn Remote> = Box::new(fake_remote.clone());
         let keyring = Keys::default();
         let git_context = GitContext::new(
             identity,
@@ -345,7 +345,7 @@ impl Fixture {
             &folder.path().join("store"),
         );
         Self {
-            line,
+            fake_remote,
             keyring,
             git_context,
             folder,
@@ -363,7 +363,7 @@ impl Fixture {
     }
 
     fn restart_with(&mut self, store: &str) {
-        let remote: Box<dyn Remote> = Box::new(self.line.clone());
+        let remote: Box<dyn Remote> = Box::new(self.fake_remote.clone());
         self.git_context = GitContext::new(
             identity(None),
             remote,
@@ -386,7 +386,7 @@ impl Fixture {
     }
 
     pub(crate) fn server<T>(&self, act: impl FnOnce(&mut Server) -> T) -> T {
-        act(&mut self.line.0.lock().unwrap())
+        act(&mut self.fake_remote.0.lock().unwrap())
     }
 
     pub(crate) fn run(&mut self, request: CycleRequest) -> CycleOutcome {
