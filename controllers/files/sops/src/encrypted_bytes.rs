@@ -35,6 +35,6 @@ impl EncryptedBytes {
 impl fmt::Debug for EncryptedBytes {
     /// Shows the size only.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "SealedBytes({} bytes)", self.0.len())
+        write!(f, "EncryptedBytes({} bytes)", self.0.len())
     }
 }

@@ -9,7 +9,7 @@ use testkit::{GitServer, Workbench, wait};
 const EDITS: usize = 40;
 
 #[test]
-#[ignore = "needs strace; runs in the suite journal"]
+#[ignore = "suite journal"]
 fn changes_are_fsynced_before_they_are_acknowledged() {
     let server = GitServer::start().unwrap();
     let repository = server.create_repository("platform").unwrap();
