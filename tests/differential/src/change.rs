@@ -1,33 +1,22 @@
-//! Random changes of values, of every kind that a manifest sees.
+//! Random changes of JSON values.
 
 use serde_json::{Map, Value, json};
 
 use crate::rng::Rng;
 
-/// What a change does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Change {
-    /// Gives a scalar an ordinary string.
     SetWord,
-    /// Gives a scalar a string that some reader takes for something else, or that needs care.
+    /// Sets a scalar to one of [`AWKWARD`].
     SetAwkward,
-    /// Gives a scalar a number.
     SetNumber,
-    /// Gives a scalar a truth value.
     SetBool,
-    /// Gives a scalar text of several lines.
     SetLines,
-    /// Takes a key out.
     DeleteKey,
-    /// Puts a scalar under a new key.
     AddScalar,
-    /// Puts a mapping or list under a new key.
     AddTree,
-    /// Puts an item behind the others.
     AppendItem,
-    /// Puts an item before one of the others.
     InsertItem,
-    /// Takes an item out.
     RemoveItem,
     /// Gives an item that is a mapping another mapping.
     ReplaceItem,
@@ -159,7 +148,7 @@ impl Change {
     }
 }
 
-/// Shows every value to `see`, with the JSON pointer that leads to it.
+/// Visits every value with its JSON pointer.
 fn collect(value: &Value, pointer: &mut String, see: &mut impl FnMut(&str, &Value)) {
     see(pointer, value);
     let length = pointer.len();
@@ -181,7 +170,7 @@ fn collect(value: &Value, pointer: &mut String, see: &mut impl FnMut(&str, &Valu
     }
 }
 
-/// Returns any value, small.
+/// Returns a small random value.
 pub fn any(rng: &mut Rng) -> Value {
     if rng.once_in(2) {
         scalar(rng)
@@ -190,7 +179,7 @@ pub fn any(rng: &mut Rng) -> Value {
     }
 }
 
-/// Returns a mapping with some of everything below it.
+/// Returns a random mapping.
 pub fn object(rng: &mut Rng) -> Map<String, Value> {
     (0..1 + rng.below(5))
         .map(|_| (key(rng), any(rng)))
@@ -272,7 +261,7 @@ fn like(item: Option<&Value>, rng: &mut Rng) -> Value {
     }
 }
 
-/// Strings that some reader would take for something else, or that the syntax has a use for.
+/// Strings that look like another YAML type or contain YAML syntax.
 pub const AWKWARD: [&str; 76] = [
     "on",
     "off",
@@ -352,7 +341,7 @@ pub const AWKWARD: [&str; 76] = [
     "caf\u{e9} \u{2028} \u{85}",
 ];
 
-/// Texts of several lines.
+/// Multi-line strings.
 pub const LINES: [&str; 14] = [
     "one\ntwo\n",
     "one\ntwo",

@@ -1,9 +1,7 @@
-//! Judges how YAML is read and edited, from outside: through the public functions, with other readers' opinions.
+//! Differential, generated and fuzz tests that use only public interfaces.
 //!
-//! It makes texts, changes and noise from a seed, asks, and counts; it knows nothing of how the editor works.
-//! Reading order: [`vectors`] are edits with their exact bytes; [`rng`] and [`change`] make random edits;
-//! [`oracle`] is the reader that Kubernetes uses; [`corpus`] has the texts and puts the three together; [`fuzz`]
-//! turns bytes into questions, with no other reader at hand.
+//! [`vectors`], [`corpus`] and [`fuzz`] test the YAML editor, [`plain_folders`] and [`kustomize_folders`] the planner,
+//! [`kustomize`] the renderer, and [`commit_templates`] the template engine.
 #![allow(
     clippy::disallowed_methods,
     reason = "the oracle is a program, started on behalf of tests"

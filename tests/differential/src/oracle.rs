@@ -1,4 +1,4 @@
-//! The reader that Kubernetes uses, in a process of its own.
+//! The YAML parser that Kubernetes uses, as a subprocess.
 
 use std::io::{BufRead, BufReader, BufWriter, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -10,18 +10,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use testkit::{Tool, Tools};
 
-/// The oracle, running.
 #[derive(Debug)]
 pub struct Oracle(Program);
 
-/// What a text means to Kubernetes.
+/// The oracle's parse result.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
-    /// It has these documents, none of which has a key twice.
+    /// Documents without duplicate keys.
     Strict(Vec<Value>),
-    /// It has these documents, and at least one has a key twice, perhaps through a merge.
+    /// Documents with a duplicate key, possibly through a merge key.
     Lenient(Vec<Value>),
-    /// It cannot be read.
+    /// A parse error.
     Unreadable(String),
 }
 
@@ -44,18 +43,12 @@ struct Line {
 }
 
 impl Oracle {
-    /// Builds the oracle where it is missing, and starts it.
-    ///
-    /// # Errors
-    /// Returns what is missing to build or start it.
+    /// Builds the oracle if it is missing, and starts it.
     pub fn start() -> Result<Self> {
         Program::start(Tool::YamlOracle, &[]).map(Self)
     }
 
     /// Asks about some texts and returns the answers in the same order.
-    ///
-    /// # Errors
-    /// Returns that the oracle died or does not make sense.
     pub fn ask(&mut self, texts: &[&str]) -> Result<Vec<Answer>> {
         let answers: Vec<Line> = self.0.ask(texts)?;
         let answers = answers.into_iter().map(|line| match line.documents {
@@ -67,7 +60,7 @@ impl Oracle {
     }
 }
 
-/// A running program that answers each line with a line. It ends when it is dropped.
+/// A subprocess that answers each JSON line with one line. It is killed on drop.
 #[derive(Debug)]
 pub(crate) struct Program {
     process: Child,
@@ -76,7 +69,7 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// Builds a program where it is missing, and starts it. It inherits no environment.
+    /// Builds a program if it is missing, and starts it. It inherits no environment.
     pub(crate) fn start(tool: Tool, arguments: &[&str]) -> Result<Self> {
         let tools = Tools::ensure(&[tool])?;
         let mut process = Command::new(tools.path(tool)?)
@@ -105,7 +98,7 @@ impl Program {
         let Self {
             questions, answers, ..
         } = self;
-        // Both pipes have an end: whoever only writes first waits for ever.
+        // Write from another thread, or full pipe buffers would deadlock.
         thread::scope(|scope| {
             let writer = scope.spawn(move || -> Result<()> {
                 for question in asked {

@@ -1,31 +1,26 @@
-//! Edits with the exact bytes that must come out: one text, one change, one result.
+//! YAML edit vectors: an input, one change and the exact expected output.
 
 use manifests::yaml;
 use serde::Deserialize;
 use serde_json::Value;
 
-/// One edit and what it must give.
 #[derive(Debug, Clone, Deserialize)]
 pub struct Vector {
-    /// What it is called.
     pub name: String,
-    /// The text.
     pub before: String,
-    /// What is done.
     pub op: Operation,
-    /// Where, with keys as Kubernetes reads them.
+    /// The path, with keys as Kubernetes resolves them.
     pub path: Vec<Step>,
     /// The new value; without meaning for a deletion.
     #[serde(default)]
     pub value: Value,
-    /// The text that must come out; `None` where the edit must be refused.
+    /// The expected output; `None` if the edit must be refused.
     pub after: Option<String>,
     /// The document, counted from 0.
     #[serde(default)]
     pub doc: usize,
 }
 
-/// What a vector does at its path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Operation {
@@ -37,13 +32,12 @@ pub enum Operation {
     Delete,
     /// Puts a key in, the last step of the path.
     Add,
-    /// Puts an item behind the others of the list at the path.
+    /// Appends an item to the list at the path.
     Append,
     /// Puts an item in before the one that the last step names.
     Insert,
 }
 
-/// One step down.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
 pub enum Step {
@@ -53,7 +47,7 @@ pub enum Step {
     Key(String),
 }
 
-/// A vector that cannot be run: it asks for something that its text does not have.
+/// A vector whose path does not exist in its input.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the vector {vector} has no place for its change in document {document} of its text")]
 pub struct BadVector {
@@ -65,18 +59,12 @@ pub struct BadVector {
 pub const ALL: &str = include_str!("../data/yaml-edit-vectors.json");
 
 /// Reads vectors from JSON.
-///
-/// # Errors
-/// Returns where the text is no list of vectors.
 pub fn parse(text: &str) -> Result<Vec<Vector>, serde_json::Error> {
     serde_json::from_str(text)
 }
 
 impl Vector {
-    /// Makes the edit. `None` says that it was refused.
-    ///
-    /// # Errors
-    /// Returns that the text reads well and has no such place.
+    /// Makes the edit; `None` if it is refused.
     pub fn run(&self) -> Result<Option<String>, BadVector> {
         let Ok(mut readings) = yaml::read(&self.before) else {
             return Ok(None);
@@ -87,13 +75,13 @@ impl Vector {
         };
         let reading = readings.get_mut(self.doc).ok_or_else(bad)?;
         if self.change(&mut reading.value).is_none() {
-            // What a document with a problem means is not certain, so neither is what it has a place for.
+            // The value of a document with a problem is unreliable, so a missing path counts as a refusal.
             return reading.problem.as_ref().map(|_| None).ok_or_else(bad);
         }
         Ok(yaml::edit(&self.before, &[(self.doc, &reading.value)]).ok())
     }
 
-    /// Applies the change to what the document means; `None` where that has no such place.
+    /// Applies the change to a value; `None` if the path does not exist.
     pub fn change(&self, root: &mut Value) -> Option<()> {
         let (last, parents) = self.path.split_last()?;
         let value = self.value.clone();

@@ -1,4 +1,4 @@
-//! Secrets on disk: sealed by `plan` without any program, and read by the real sops.
+//! Secrets that `plan` encrypts without an external binary, checked with the real sops.
 
 #![allow(
     clippy::unwrap_used,

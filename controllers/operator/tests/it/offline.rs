@@ -1,4 +1,4 @@
-//! The offline commands as a person runs them: on files, without a cluster.
+//! The `plan` and `analyze` commands, run on files without a cluster.
 
 #![allow(
     clippy::unwrap_used,
@@ -307,7 +307,7 @@ fn links_and_other_repositories_are_not_followed() {
     }
 }
 
-/// Returns the line of a text that holds this, counted from 1.
+/// Returns the 1-based number of the first line that contains `content`.
 fn line_with(text: &str, content: &str) -> usize {
     text.lines()
         .position(|line| line.contains(content))
@@ -445,7 +445,7 @@ fn plan_shows_the_replicas_that_an_autoscaler_has_taken_over() {
     );
 }
 
-/// Runs a command that must be refused as wrong input, and returns what it says.
+/// Asserts that a command exits with 2, and returns its stderr.
 fn wrong_input(dir: &Path, words: &[&str], input: &str) -> String {
     let output = run(dir, words, input);
     let complaint = text(&output.stderr);
@@ -742,7 +742,7 @@ fn a_name_of_any_length_is_written() {
     assert_eq!(held.count(), 2);
 }
 
-/// Returns the issues of the folder that a report is about, each with what it says.
+/// Returns the folder issues of a report as `issue file message`.
 fn issues(report: &Value) -> Vec<String> {
     let issues = report["folder"]["issues"].as_array().unwrap();
     let line = |issue: &Value| {
@@ -914,7 +914,7 @@ fn what_belongs_to_git_itself_is_no_repository() {
         let complaint = wrong_input(dir.path(), &["analyze", inside], "");
         assert!(complaint.contains("belongs to Git itself"), "{complaint}");
     }
-    // Beside it, one folder holds a submodule and the other is one.
+    // The root contains a submodule; the submodule itself is a valid repository.
     assert_eq!(code(&run(dir.path(), &["analyze", "."], "")), 3);
     assert_eq!(code(&run(dir.path(), &["analyze", "work"], "")), 0);
 }
@@ -1029,7 +1029,7 @@ fn a_value_of_a_secret_that_the_build_overrides_is_refused() {
         ))
     };
     let (prod, dev) = (", labels: {env: prod}", ", labels: {env: dev}");
-    // The document is plain in the first round and sealed in the second.
+    // The document is plain in the first round and encrypted in the second.
     for (labels, own) in [("", "eA=="), (prod, "eQ==")] {
         for (labels, data, file) in [
             (prod, "own: YQ==, patched: aHVudGVy", "apps/p.yaml"),
@@ -1076,7 +1076,7 @@ fn a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_lands
         let live = secret(metadata, &format!("data: {{own: YQ==, {key}: aHVudGVy}}"));
         json(&run(dir.path(), &words, &live))
     };
-    // The document is plain in the first round and sealed in the second.
+    // The document is plain in the first round and encrypted in the second.
     for new in ["first", "second"] {
         for (metadata, key, field) in [
             ("", "gone", "data.gone"),
@@ -1107,7 +1107,7 @@ fn a_patch_is_blamed_for_what_it_takes_out_of_the_form_that_is_written_and_for_n
     };
     let origin = ", annotations: {config.kubernetes.io/origin: x}";
     let (data, strings) = ("data: {a: eA==}", "stringData: {a: x}");
-    // It is refused before anything is opened.
+    // This is refused before decryption, so the ciphertext need not be valid.
     let encrypted = "stringData: {a: 'ENC[AES256_GCM,data:x]'}\nsops: {mac: x}";
     for (held, patch, metadata, is_refused) in [
         (("", encrypted), ("", "stringData: {b: null}"), "", true),

@@ -1,4 +1,4 @@
-//! `cargo xtask vectors`: runs files of edits against the exact bytes that they must give.
+//! `cargo xtask vectors`: runs YAML edit vectors from files.
 #![allow(clippy::print_stdout, reason = "a command writes to the terminal")]
 
 use std::fs;
@@ -8,8 +8,8 @@ use std::process::ExitCode;
 use clap::Parser;
 use differential::vectors::{self, Vector};
 
-/// Run YAML edit vectors and print each that gives other bytes. Ends with 1 when one does, and with 2 when a file
-/// cannot be read or a vector asks for what its text does not have.
+/// Run YAML edit vectors and print each mismatch. Exits with 1 on a mismatch, and with 2 if a file cannot be read or a
+/// vector's path does not exist.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask vectors")]
 struct Arguments {

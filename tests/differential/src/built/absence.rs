@@ -1,4 +1,4 @@
-//! Objects without a document that may be written go, and come back.
+//! Removing and restoring generated and inherited objects.
 
 use serde_json::{Value, json};
 
@@ -14,7 +14,6 @@ use crate::rows::objects::Kind;
 
 const PATCHED: Promise = Promise::Lands(Supplier::DeletePatch);
 
-/// The rows of what goes without a document of its own.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::new(
@@ -119,7 +118,7 @@ fn dp_1(rng: &mut Rng) -> Option<Case> {
     Some(taken_away(case, &names))
 }
 
-/// Says that inherited objects go. What is written is new patches, and the list that names them.
+/// Deletes inherited objects and expects delete patches for them.
 fn taken_away(mut case: Case, names: &[String]) -> Case {
     case.is_open = true;
     for name in names {
@@ -149,7 +148,7 @@ fn dp_3(rng: &mut Rng) -> Option<Case> {
 
 fn dp_8(rng: &mut Rng) -> Option<Case> {
     let mut draft = Draft::overlay(rng);
-    // A root that gives a namespace would make one object of the two.
+    // A `namespace:` in the root would give both objects the same identity.
     (!draft.root_gives_namespace()).then_some(())?;
     draft.bystanders();
     draft.gives_namespace = false;

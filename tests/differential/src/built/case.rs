@@ -1,4 +1,4 @@
-//! A case: a folder, what it builds to, what happens to the objects, and which inputs may say so.
+//! Test cases for kustomize folders.
 
 use std::collections::BTreeSet;
 
@@ -14,96 +14,77 @@ use crate::rng::Rng;
 use crate::rows;
 use crate::rows::objects::{Kind, TEAM, id_of, kept, live};
 
-/// A folder and what happens to the objects that it builds.
+/// A folder, changes to its live objects, and the files that may change.
 #[derive(Debug)]
 pub struct Case {
-    /// Which one it is.
     pub number: u64,
-    /// The files of the repository.
     pub files: Files,
     /// The folders that are built.
     pub roots: Vec<&'static str>,
-    /// The objects that are built, as a cluster has them.
+    /// The rendered objects as the cluster would store them.
     pub before: Vec<Value>,
-    /// How the target is set up.
     pub policy: Policy,
-    /// What happens.
     pub happenings: Vec<Happening>,
     /// The files that may change; the others keep their bytes.
     pub may_change: BTreeSet<String>,
-    /// Whether any input below the folder may change but patches.
+    /// Whether every file may change, except existing patches.
     pub is_open: bool,
-    /// Whether nothing builds the folder before.
+    /// Whether the folder starts without a kustomization.
     pub is_plain: bool,
-    /// What the text of a new document must hold or lack.
+    /// A substring, and whether each new document must contain it or lack it.
     pub new_text: Option<(&'static str, bool)>,
 }
 
-/// What happens to one object.
+/// A change of one live object and its expected outcome.
 #[derive(Debug, Clone)]
 pub struct Happening {
-    /// What it is.
     pub deed: Deed,
-    /// What must come of it.
     pub promise: Promise,
-    /// What the planner is told.
     pub intent: Intent,
 }
 
-/// What happens.
 #[derive(Debug, Clone)]
 pub enum Deed {
-    /// An object becomes another.
-    Becomes {
-        /// What it was.
-        was: Value,
-        /// What it is.
-        is: Value,
-    },
-    /// An object comes.
+    Becomes { was: Value, is: Value },
     Comes(Value),
-    /// An object goes.
     Goes(Value),
 }
 
-/// What must come of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Promise {
-    /// It lands in an input of this class.
+    /// The change is written to this kind of input.
     Lands(Supplier),
-    /// It is refused for this reason, where there is one reason.
+    /// The change is refused, with this issue if one is given.
     Refused(Option<IssueKind>),
-    /// It lands or is refused.
+    /// The change may be written or refused.
     Open(Supplier),
 }
 
-/// A class of inputs.
+/// The kind of input that a change is written to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Supplier {
-    /// A document.
     Document,
     /// An entry of `images:`.
     Images,
     /// An entry of `replicas:`.
     Replicas,
-    /// An entry that an overlay gets.
+    /// A new entry in an overlay.
     NewEntry,
     /// A literal of a generator.
     Literal,
-    /// A line that a generator reads.
+    /// A line of an env file.
     EnvLine,
     /// A file that a generator reads.
     Content,
-    /// A document that comes or goes, with the list that names it.
+    /// A created or removed document and its `resources:` entry.
     List,
     /// A patch that takes an object away.
     DeletePatch,
-    /// Several of them.
     Mixed,
 }
 
 impl Case {
-    /// Starts with a folder and what it builds to; nothing where it builds to nothing.
+    /// Returns `None` if the folder does not build.
     pub fn new(
         files: Files,
         roots: Vec<&'static str>,
@@ -126,20 +107,14 @@ impl Case {
         })
     }
 
-    /// Returns what happens, for those who compare without a judge.
-    ///
-    /// # Errors
-    /// Returns which path is none.
+    /// Returns the files, intents and policy without the expectations.
     pub fn told(self) -> Result<rows::case::Case, String> {
         let before = ours::tree(&self.files)?;
         let intents = self.happenings.into_iter().map(|it| it.intent);
         Ok(rows::case::Case::of(before, intents.collect(), self.policy))
     }
 
-    /// Returns the object of a name that the folder builds.
-    ///
-    /// # Panics
-    /// When it builds none.
+    /// Returns a rendered object. Panics if there is none.
     pub fn built(&self, kind: Kind, name: &str) -> Value {
         let kind = kind.served().kind;
         let is_it =
@@ -150,12 +125,10 @@ impl Case {
             .clone()
     }
 
-    /// Says that a file may change.
     pub fn touches(&mut self, path: &str) {
         self.may_change.insert(path.to_owned());
     }
 
-    /// Says that an object is live otherwise than it is built.
     pub fn becomes(&mut self, was: &Value, is: Value, promise: Promise, rng: &mut Rng) {
         let intent = Intent::Upsert(live(&is, rng));
         let was = was.clone();
@@ -166,13 +139,11 @@ impl Case {
         self.happens(Deed::Becomes { was, is }, promise, intent);
     }
 
-    /// Says that a new object is live.
     pub fn comes(&mut self, value: Value, promise: Promise, rng: &mut Rng) {
         let intent = Intent::Upsert(kept(&value, rng));
         self.happens(Deed::Comes(value), promise, intent);
     }
 
-    /// Says that an object is gone.
     pub fn goes(&mut self, value: &Value, promise: Promise) {
         let intent = Intent::Remove { id: id_of(value) };
         self.happens(Deed::Goes(value.clone()), promise, intent);
@@ -188,7 +159,6 @@ impl Case {
 }
 
 impl Deed {
-    /// Returns the object that it happens to.
     pub fn object(&self) -> &Value {
         match self {
             Self::Becomes { is, .. } => is,
@@ -198,7 +168,6 @@ impl Deed {
 }
 
 impl Promise {
-    /// Returns the class of inputs that it is about.
     pub fn supplier(self) -> Option<Supplier> {
         match self {
             Self::Lands(supplier) | Self::Open(supplier) => Some(supplier),
@@ -225,7 +194,7 @@ impl Supplier {
     }
 }
 
-/// Says whether kustomize may drop a part of a value: the blank lines of a block at the end of a file, or a key `<<`.
+/// Whether kustomize may drop a part of the value: trailing blank lines of a block scalar, or a `<<` key.
 fn may_be_dropped(value: &Value) -> bool {
     match value {
         Value::String(text) => text.ends_with("\n\n"),
@@ -235,7 +204,7 @@ fn may_be_dropped(value: &Value) -> bool {
     }
 }
 
-/// Makes of a built object what a cluster has: one of a namespaced kind is in a namespace, any other is in none.
+/// Adds or removes the namespace according to the kind's scope, as the API server does.
 pub fn as_live(object: &mut Value) {
     let is_namespaced = Kind::of(object).is_namespaced();
     let Some(metadata) = object["metadata"].as_object_mut() else {

@@ -14,7 +14,6 @@ use crate::rows::tweak::{Tweak, some};
 
 const IN_DOCUMENT: Promise = Promise::Lands(Supplier::Document);
 
-/// The rows of what is context.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::new(
@@ -71,7 +70,7 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-/// Some documents, and any change of their objects.
+/// Adds a few random documents.
 fn documents(draft: &mut Draft<'_>) -> Vec<(Kind, Put)> {
     let count = draft.many();
     (0..count)
@@ -152,7 +151,7 @@ fn ro_2(rng: &mut Rng) -> Option<Case> {
     (!case.happenings.is_empty()).then_some(case)
 }
 
-/// A field that a patch gives, with a value before and a value after.
+/// Adds a Deployment and a patch of one field; returns the document and the patch body.
 fn patched(draft: &mut Draft<'_>) -> (Put, Value) {
     let value = draft.object(Kind::Deployment);
     let put = draft.put(value);
@@ -243,7 +242,7 @@ fn ro_3_image(rng: &mut Rng) -> Option<Case> {
     Some(case)
 }
 
-/// Gives every object labels and annotations; returns a label and an annotation.
+/// Adds a common label and a common annotation.
 fn transformed(draft: &mut Draft<'_>) -> [&'static str; 2] {
     let folder = match draft.rng.once_in(2) {
         true => draft.home.clone(),
@@ -403,7 +402,7 @@ fn rv_8(rng: &mut Rng) -> Option<Case> {
     Some(case)
 }
 
-/// Makes an object that no document of the folder is about.
+/// Makes an object that has no document.
 pub(super) fn newcomer(draft: &mut Draft<'_>) -> Value {
     let kind = Kind::draw(draft.rng);
     let name = draft.name("new");

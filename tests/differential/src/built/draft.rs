@@ -1,4 +1,4 @@
-//! A folder in the making: documents, kustomizations, patches and inputs of generators, written as people write them.
+//! Builds kustomize folders in random YAML styles.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,26 +16,20 @@ use crate::rows::objects::{Kind, TEAM, catalog, object, word};
 
 /// The folder that is written and built.
 pub const ROOT: &str = "live";
-/// A folder outside of it, which the root may read.
+/// A read-only base outside the target's folder.
 pub const BASE: &str = "base";
 
-/// A namespace that few objects are in.
 pub const OTHER_TEAM: &str = "team-b";
 
-/// A document as it was put into a file.
+/// A document and the file that contains it.
 #[derive(Debug, Clone)]
 pub struct Put {
-    /// The file.
     pub path: String,
-    /// What the document says.
     pub value: Value,
 }
 
-/// A folder in the making.
 pub struct Draft<'d> {
-    /// The choices.
     pub rng: &'d mut Rng,
-    /// How the target is set up.
     pub policy: Policy,
     /// Whether a kustomization gives the namespace, so that documents may leave it out.
     pub gives_namespace: bool,
@@ -52,7 +46,7 @@ pub struct Draft<'d> {
 }
 
 impl<'d> Draft<'d> {
-    /// Starts with a root that lists nothing. It may give the namespace, and objects may be kept in a folder below it.
+    /// Starts with an empty root, which at random sets the namespace and has a nested kustomization.
     pub fn new(rng: &'d mut Rng) -> Self {
         let mut draft = Self::bare(rng);
         draft.gives_namespace = draft.rng.once_in(2);
@@ -67,7 +61,7 @@ impl<'d> Draft<'d> {
         draft
     }
 
-    /// Starts with a root that lists nothing and says nothing else.
+    /// Starts with a root that has only an empty `resources:`.
     pub fn bare(rng: &'d mut Rng) -> Self {
         let folder = FolderPath::new(ROOT).expect("the name of a folder is a path");
         let mut draft = Self {
@@ -103,7 +97,7 @@ impl<'d> Draft<'d> {
         draft
     }
 
-    /// Starts with a folder that nothing builds.
+    /// Starts with a folder without a kustomization.
     pub fn plain(rng: &'d mut Rng) -> Self {
         let mut draft = Self::bare(rng);
         draft.is_plain = true;
@@ -125,7 +119,7 @@ impl<'d> Draft<'d> {
         draft
     }
 
-    /// Has another folder as the only one that is built.
+    /// Makes another directory the only root.
     pub fn move_root(&mut self, to: &'static str) {
         self.kustomizations.clear();
         self.roots = vec![to];
@@ -133,13 +127,13 @@ impl<'d> Draft<'d> {
         self.set(to, "resources", json!([]));
     }
 
-    /// Returns a name that nothing else of the draft has.
+    /// Returns a unique name.
     pub fn name(&mut self, stem: &str) -> String {
         self.count += 1;
         format!("{stem}-{}", self.count)
     }
 
-    /// Draws how many of something there are. Many share the cost of a build.
+    /// Returns a random object count. Several objects share the cost of one build.
     pub fn many(&mut self) -> usize {
         1 + self.rng.below(8)
     }
@@ -165,14 +159,13 @@ impl<'d> Draft<'d> {
         }
     }
 
-    /// Takes a field out of a kustomization.
     pub fn clear(&mut self, folder: &str, key: &str) {
         if let Some(fields) = self.kustomizations.get_mut(folder) {
             fields.remove(key);
         }
     }
 
-    /// Puts an entry behind the others of a list in a kustomization.
+    /// Appends an entry to a list in a kustomization.
     pub fn entry(&mut self, folder: &str, key: &str, entry: Value) {
         let present = self.kustomizations.get(folder).and_then(|it| it.get(key));
         let mut list = present.cloned().unwrap_or_else(|| json!([]));
@@ -182,7 +175,7 @@ impl<'d> Draft<'d> {
         self.set(folder, key, list);
     }
 
-    /// Says whether the root gives every object its namespace.
+    /// Whether the root gives every object its namespace.
     pub fn root_gives_namespace(&self) -> bool {
         let root = self.kustomizations.get(ROOT);
         root.is_some_and(|fields| fields.contains_key("namespace"))
@@ -199,13 +192,13 @@ impl<'d> Draft<'d> {
         format!("{folder}/{}", name.unwrap_or("kustomization.yaml"))
     }
 
-    /// Makes an object with a name of its own.
+    /// Makes an object with a unique name.
     pub fn object(&mut self, kind: Kind) -> Value {
         let name = self.name("one");
         object(kind, &name, self.rng)
     }
 
-    /// Puts a document where documents are kept, in a file of its own or behind another one.
+    /// Adds a document to a new or an existing file in `home`.
     pub fn put(&mut self, value: Value) -> Put {
         let home = self.home.clone();
         let mut known = self.documents.keys();
@@ -228,7 +221,7 @@ impl<'d> Draft<'d> {
         self.put_into(&format!("{home}/{name}"), value)
     }
 
-    /// Puts a document behind the others of a file.
+    /// Appends a document to a file.
     pub fn put_into(&mut self, path: &str, value: Value) -> Put {
         let mut value = value;
         if self.gives_namespace
@@ -270,12 +263,12 @@ impl<'d> Draft<'d> {
         written.or(given.filter(|_| folder != self.home))
     }
 
-    /// Puts a file that is no document.
+    /// Adds a file verbatim.
     pub fn file(&mut self, path: &str, text: &str) {
         self.raw.insert(path.to_owned(), text.as_bytes().to_vec());
     }
 
-    /// Puts around what nothing happens to: as [`Draft::bystanders`], with labels and annotations for every object.
+    /// Calls [`Self::unrelated_documents`] and may add common labels and annotations.
     pub fn surroundings(&mut self) {
         self.bystanders();
         if self.rng.once_in(4) {
@@ -289,7 +282,7 @@ impl<'d> Draft<'d> {
         }
     }
 
-    /// Puts around what nothing happens to: other documents, a patch of one of them, files of people.
+    /// Adds documents, a patch and a README that must not change.
     pub fn bystanders(&mut self) {
         for _ in 0..self.rng.below(3) {
             let kind = Kind::draw(self.rng);
@@ -310,7 +303,7 @@ impl<'d> Draft<'d> {
         }
     }
 
-    /// Writes the files and builds them; nothing where they build to nothing.
+    /// Writes and renders the files; `None` if the build fails.
     pub fn finish(mut self) -> Option<Case> {
         let mut files = std::mem::take(&mut self.raw);
         let mut all = Vec::new();
@@ -333,7 +326,7 @@ impl<'d> Draft<'d> {
         Case::new(files, self.roots, objects, self.policy)
     }
 
-    /// Takes the documents for what is built, where nothing builds them.
+    /// Uses the documents as the live objects, since there is no build.
     fn finish_plain(self, files: Files, documents: Vec<Value>) -> Option<Case> {
         let mut case = Case::new(files, self.roots, Ok(documents), self.policy)?;
         case.is_plain = true;
@@ -346,7 +339,7 @@ impl<'d> Draft<'d> {
             if index > 0 || self.rng.once_in(6) {
                 text.push_str("---\n");
             }
-            // Kustomize reads `yes` and `off` as text, which no server takes where a truth value belongs.
+            // Kustomize reads `yes` and `off` as strings, which the API server rejects for boolean fields.
             let odd = false;
             let style = Style {
                 odd,
@@ -354,14 +347,14 @@ impl<'d> Draft<'d> {
             };
             text.push_str(&self.write(document, style));
         }
-        // What nothing builds is taken to say what its documents were to say, so no last block loses its line break.
+        // Plain folders are compared with the original values, so a final block scalar must keep its newline.
         match self.is_plain {
             true => text,
             false => self.ended(text),
         }
     }
 
-    /// Ends the lines of a text as on Windows, or its last one not at all.
+    /// Randomly drops the final newline and converts to CRLF.
     fn ended(&mut self, mut text: String) -> String {
         if self.rng.once_in(10) {
             text.truncate(text.trim_end_matches('\n').len());
@@ -379,7 +372,7 @@ impl<'d> Draft<'d> {
         written.text
     }
 
-    /// Writes a kustomization; one of its lists may stand in brackets as a whole.
+    /// Writes a kustomization, with at most one top-level list forced into flow style.
     fn kustomization_text(&mut self, mut fields: Map<String, Value>) -> String {
         let style = Style {
             odd: false,
@@ -404,7 +397,7 @@ impl<'d> Draft<'d> {
     }
 }
 
-/// Writes a value between brackets and braces.
+/// Writes a value in flow style.
 fn flow(value: &Value, style: Style) -> String {
     let parts: Vec<String> = match value {
         Value::Array(items) => items.iter().map(|item| flow(item, style)).collect(),

@@ -1,4 +1,4 @@
-//! A live value of a generated ConfigMap goes back to what the generator reads.
+//! Changes to generated ConfigMaps are written to the generator's inputs.
 
 use serde_json::{Map, Value, json};
 
@@ -11,7 +11,6 @@ use crate::rows::objects::{Kind, TEAM, sentence, word};
 
 const REFUSED: Promise = Promise::Refused(None);
 
-/// The rows of generators.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::new("CG-1", "a value of a file is the whole file", |rng| {
@@ -72,7 +71,6 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-/// Where a key comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Source {
     Literal,
@@ -90,7 +88,6 @@ impl Source {
     }
 }
 
-/// A generator of a draft.
 #[derive(Debug, Default)]
 pub(super) struct Generator {
     pub(super) name: String,
@@ -125,7 +122,7 @@ fn content(rng: &mut Rng) -> Value {
     }
 }
 
-/// Puts a generator into a folder, with so many files of lines, and literals and files where they are asked for.
+/// Adds a generator with `envs` env files, and optionally literals and files.
 pub(super) fn generator(
     draft: &mut Draft<'_>,
     folder: &str,
@@ -145,7 +142,7 @@ pub(super) fn generator(
         true => drop(entry.insert("options".to_owned(), options)),
         false => draft.set(folder, "generatorOptions", options),
     }
-    // Without a namespace, what is generated would be no object of the cluster.
+    // Without a namespace the generated object would match no live object.
     if !draft.root_gives_namespace() || draft.rng.once_in(3) {
         entry.insert("namespace".to_owned(), TEAM.into());
     }
@@ -209,7 +206,7 @@ fn literal(key: &str, rng: &mut Rng) -> String {
     }
 }
 
-/// Writes a file of lines: with remarks, blank lines, and line ends of either kind.
+/// Writes an env file with random comments, blank lines and line endings.
 fn lines(keys: &[String], rng: &mut Rng) -> String {
     let mut text = String::new();
     for key in keys {
@@ -366,7 +363,7 @@ fn cg_10(rng: &mut Rng) -> Option<Case> {
     Some(case)
 }
 
-/// Values that inputs read otherwise than they are written, or cannot hold.
+/// Values that a generator input may be unable to represent.
 fn awkward(rng: &mut Rng, source: Source) -> Option<Case> {
     let mut draft = Draft::new(rng);
     draft.surroundings();

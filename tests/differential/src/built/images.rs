@@ -1,4 +1,4 @@
-//! A live image goes to the entry that supplied it.
+//! A changed image is written to the entry that supplied it.
 
 use model::IssueKind;
 use serde_json::{Value, json};
@@ -13,7 +13,6 @@ const LANDS: Promise = Promise::Lands(Supplier::Images);
 const IN_DOCUMENT: Promise = Promise::Lands(Supplier::Document);
 const REFUSED: Promise = Promise::Refused(None);
 
-/// The rows of images.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::new("OV-2 tag", "a tag goes to the entry that gives it", |rng| {
@@ -184,7 +183,7 @@ fn entry_pattern(it: &Reference, rng: &mut Rng) -> Value {
     json!({"name": format!("{short}[0-9]"), "newTag": tag(rng)})
 }
 
-/// A workload of a draft: its kind, its name, and one of its containers.
+/// One container of a workload.
 #[derive(Debug, Clone)]
 pub(super) struct Subject {
     pub(super) kind: Kind,
@@ -193,7 +192,7 @@ pub(super) struct Subject {
 }
 
 impl Subject {
-    /// Draws a workload, and returns the reference of one of its containers.
+    /// Returns a random workload, and returns the reference of one of its containers.
     pub(super) fn draw(draft: &mut Draft<'_>) -> Option<(Self, Value, Reference)> {
         let kind = draft.rng.one(&[
             Kind::Deployment,
@@ -217,7 +216,7 @@ impl Subject {
         Some((subject, value, reference))
     }
 
-    /// Says that the workload runs another image.
+    /// Changes the live image.
     fn runs(
         &self,
         case: &mut Case,
@@ -234,7 +233,7 @@ impl Subject {
     }
 }
 
-/// Where entries stand: in the root, or with the objects.
+/// Picks the kustomization for entries: the root or the one that lists the documents.
 pub(super) fn entries_at(draft: &mut Draft<'_>) -> String {
     match draft.rng.once_in(2) {
         true => draft.home.clone(),
@@ -443,7 +442,7 @@ fn ov_11_entry(rng: &mut Rng) -> Option<Case> {
     Some(case)
 }
 
-/// Returns what two roots make of a subject.
+/// Returns the workload as each of the two roots renders it.
 fn in_both(case: &Case, subject: &Subject) -> Vec<Value> {
     let is_it = |object: &&Value| object["metadata"]["name"] == subject.name.as_str();
     case.before.iter().filter(is_it).cloned().collect()

@@ -1,6 +1,4 @@
-//! What comes of a case: bytes and lines, and what kustomize's library builds then.
-//!
-//! [`look`] plans a case and compares whatever needs no other program; [`read`] compares what the library builds.
+//! Verifies a case: [`check_plan`] checks the written files, and [`check_oracle`] what kustomize builds from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,24 +16,18 @@ use crate::rows::judge::patch::{self, Shown};
 use crate::rows::judge::{form, measure, text};
 use crate::rows::objects::id_of;
 
-/// So many lines may change for one edit beside those that it needs: the parts of an image, an entry that comes.
+/// Extra changed lines allowed per edit, for the parts of an image or a new entry.
 const SLACK: usize = 6;
 
-/// What came of a case so far.
+/// The files after planning, and the changes that were written or refused.
 #[derive(Debug)]
 pub struct Looked {
-    /// The files then.
     pub after: Files,
-    /// The happenings that landed.
     pub landed: Vec<Happening>,
-    /// Those that were refused, and why.
     pub refused: Vec<(Happening, Refusal)>,
 }
 
 /// Plans a case and compares the bytes.
-///
-/// # Errors
-/// Returns what is wrong, in words.
 pub fn look(case: &Case) -> Result<Looked, String> {
     let before = ours::tree(&case.files)?;
     let intents: Vec<Intent> = case.happenings.iter().map(|it| it.intent.clone()).collect();
@@ -63,10 +55,7 @@ pub fn look(case: &Case) -> Result<Looked, String> {
     })
 }
 
-/// Compares what the library builds then with what is live.
-///
-/// # Errors
-/// Returns what is wrong, in words.
+/// Compares kustomize's build of the edited folder with the live objects.
 pub fn read(case: &Case, looked: &Looked, after: Answer) -> Result<(), String> {
     let is_built = !case.is_plain || !looked.landed.is_empty();
     let mut after = match after {
@@ -171,7 +160,7 @@ fn committed(before: &Files, outcome: &Outcome) -> Result<Files, String> {
     Ok(after)
 }
 
-/// What landed, and what was refused and why.
+/// The written changes and the refused ones.
 type Sorted = (Vec<Happening>, Vec<(Happening, Refusal)>);
 
 fn sort_out(case: &Case, outcome: &Outcome) -> Result<Sorted, String> {
@@ -221,7 +210,7 @@ fn promises(
     }
 }
 
-/// Compares the files with what they were: which may change, in how many lines, and with their remarks.
+/// Checks which files changed, how many lines changed, and that comments were kept.
 fn compare(case: &Case, landed: &[Happening], after: &Files) -> Result<(), String> {
     let mut budget = 0;
     let mut gone = 0;
@@ -286,8 +275,7 @@ fn is_kustomization(path: &str) -> bool {
     path.ends_with("/Kustomization") || path.contains("/kustomization.")
 }
 
-/// The form of a kustomization stays: quotes, brackets, dashes and the order of its keys. A list that was empty has no
-/// form.
+/// Checks that a kustomization keeps its quotes, flow style, indentation and key order. Empty lists are exempt.
 fn is_kept(old: &str, new: &str) -> Result<(), String> {
     let has_form = |line: &&str| !line.split(" #").next().unwrap_or_default().ends_with("[]");
     let old: Vec<&str> = old.lines().filter(has_form).collect();
@@ -323,7 +311,7 @@ fn shown(outcome: &Outcome, before: &FilesInMemory) -> String {
         .unwrap_or_else(|error| error.to_string())
 }
 
-/// What a preview shows, in another order and on a folder that is known, is what is done.
+/// Checks that a preview with reordered intents and a cached folder equals the applied plan.
 fn preview(
     case: &Case,
     outcome: &Outcome,
@@ -355,7 +343,7 @@ fn preview(
     Ok(())
 }
 
-/// On what came out there is nothing left to do.
+/// Checks that planning again changes nothing.
 fn settled(
     case: &Case,
     landed: &[Happening],

@@ -1,4 +1,4 @@
-//! Documents that come and go, with the lists that name them.
+//! Created and removed documents, and their `resources:` entries.
 
 use manifests::Placement;
 use model::Sensitivity;
@@ -15,7 +15,6 @@ use crate::rows::objects::{Kind, object, word};
 
 const LANDS: Promise = Promise::Lands(Supplier::List);
 
-/// The rows of lists.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::new(

@@ -1,5 +1,4 @@
-//! Everything at once: whatever the folder holds and whatever happens, it is built to what is live, or nothing is
-//! written.
+//! Random changes in folders that combine all features.
 
 use serde_json::{Map, Value, json};
 
@@ -16,7 +15,6 @@ use crate::rows::tweak::some;
 
 const OPEN: Promise = Promise::Open(Supplier::Mixed);
 
-/// The rows of everything.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::new(
@@ -43,7 +41,7 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-/// Puts one construct of each kind into a folder, or not.
+/// Adds a random selection of kustomize features.
 fn constructs(draft: &mut Draft<'_>) -> Option<()> {
     for _ in 0..2 + draft.rng.below(3) {
         let (_, value, reference) = Subject::draw(draft)?;

@@ -1,10 +1,8 @@
-//! The behaviour of folders that kustomize builds, construct by construct: what people keep, what happens to the
-//! objects that are built, and which input must say so.
+//! Generated planner tests for kustomize folders, with kustomize's library as the oracle: after an edit the folder
+//! builds to the live objects, or the edit is refused and no file changes.
 //!
-//! A [`Row`] stands for one rule or some; its cases are drawn from a seed. Kustomize's own library judges: it builds the
-//! folder before and after, and what it builds is what is live, or the edit was refused and no byte changed. Reading
-//! order: [`case`] is what happens, [`draft`] makes a folder in many hands, [`judge`] compares, [`table`] runs and
-//! counts. The rows themselves are in one file per topic.
+//! Each topic module lists its [`Rule`]s. [`builder`] makes a [`case`], [`verify`] checks it, and [`table`] runs the
+//! rules and reports the results.
 
 mod absence;
 mod context;
@@ -32,7 +30,6 @@ pub use mixed::rows as mixed;
 pub use namespaces::rows as namespaces;
 pub use replicas::rows as replicas;
 
-/// Returns every row.
 pub fn all() -> Vec<Row> {
     let sections = [
         images(),
@@ -50,16 +47,14 @@ pub fn all() -> Vec<Row> {
 /// One rule for kustomize folders, and how it is checked.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
-    /// The rules that it stands for.
+    /// The label in reports. It also seeds the rule's cases.
     pub rules: &'static str,
-    /// What they promise, in a few words.
     pub what: &'static str,
-    /// Draws a case; nothing where the draw gives none.
+    /// Generates a case; `None` means that the attempt is discarded.
     pub draw: fn(&mut Rng) -> Option<Case>,
 }
 
 impl Row {
-    /// A row of cases, each of which says what must come of it.
     pub const fn new(
         rules: &'static str,
         what: &'static str,

@@ -1,4 +1,4 @@
-//! Namespaces that kustomizations give.
+//! Namespaces set by kustomizations.
 
 use serde_json::Value;
 
@@ -13,7 +13,6 @@ use crate::rows::tweak::some;
 
 const LANDS: Promise = Promise::Lands(Supplier::List);
 
-/// The rows of namespaces.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::new(

@@ -1,4 +1,4 @@
-//! A live count goes to the entry that supplied it.
+//! A changed replica count is written to the entry that supplied it.
 
 use model::IssueKind;
 use serde_json::{Value, json};
@@ -12,14 +12,13 @@ use crate::rows::objects::Kind;
 
 const LANDS: Promise = Promise::Lands(Supplier::Replicas);
 
-/// The kinds whose counts entries give.
+/// Kinds that `replicas:` entries apply to.
 const GOVERNED: [Kind; 3] = [
     Kind::Deployment,
     Kind::StatefulSet,
     Kind::ReplicationController,
 ];
 
-/// The rows of counts.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::new("OV-2 count", "kubectl scale changes the entry", |rng| {

@@ -1,4 +1,4 @@
-//! Runs rows, lets kustomize's library judge all their folders in one go, and counts what comes of them.
+//! Runs rules against kustomize's library and tabulates the results.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,7 +12,7 @@ use crate::kustomize::archive;
 use crate::kustomize::oracle::{Answer, Oracle, Version};
 use crate::rows::table::Effort;
 
-/// What came of some rows.
+/// Results per rule.
 #[derive(Debug)]
 pub struct Table {
     effort: Effort,
@@ -29,10 +29,7 @@ struct Line {
     wrong: Vec<String>,
 }
 
-/// Runs rows.
-///
-/// # Errors
-/// Returns that the library failed, or that a row draws no cases; whatever is wrong with a row is in the table.
+/// Fails if the oracle fails or a rule generates no cases. Failed cases are recorded in the table.
 pub fn run(rows: &[Row], effort: Effort) -> Result<Table> {
     let mut oracle = Oracle::start(Version::Followed)?;
     let lines = rows.iter().map(|row| line(*row, effort, &mut oracle));
@@ -53,7 +50,7 @@ fn line(row: Row, effort: Effort, oracle: &mut Oracle) -> Result<Line> {
     let mut number = 0;
     while line.edits < effort.cases {
         number += 1;
-        // A folder that is not built proves nothing.
+        // Fail if most generated folders do not build.
         let most = 20 + 4 * u64::try_from(line.folders)?;
         ensure!(number < most, "{} draws no cases", row.rules);
         let mut rng = effort.rng(row.rules, number);
@@ -68,7 +65,7 @@ fn line(row: Row, effort: Effort, oracle: &mut Oracle) -> Result<Line> {
             Err(problem) => line.wrong.push(story(&case, &problem)),
         }
     }
-    // Before an edit the folder builds to what our renderer says, or the objects that stay would differ after it.
+    // One build after the edit suffices: a wrong initial render would show in the unchanged objects.
     let questions = looked.iter().flat_map(|(case, it)| {
         let roots = case.roots.iter();
         roots.map(move |root| (&it.after, *root))
@@ -105,7 +102,7 @@ impl Line {
     }
 }
 
-/// Tells a case that went wrong.
+/// Formats a failed case.
 fn story(case: &Case, problem: &str) -> String {
     let number = case.number;
     let deeds: Vec<String> = case
@@ -121,10 +118,7 @@ fn story(case: &Case, problem: &str) -> String {
 }
 
 impl Table {
-    /// Fails when anything is wrong, and tells the shortest of each row.
-    ///
-    /// # Panics
-    /// When anything is wrong.
+    /// Panics with the shortest failure of each rule.
     pub fn assert_nothing_wrong(&self) {
         let wrong = self.lines.iter().filter(|line| !line.wrong.is_empty());
         let told: Vec<String> = wrong

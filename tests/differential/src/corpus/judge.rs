@@ -1,4 +1,4 @@
-//! Edits of texts, held against what another reader makes of the text before and after.
+//! Checks YAML edits by parsing the text before and after with the oracle.
 
 use anyhow::Result;
 use manifests::yaml::{self, EditError, Reading};
@@ -14,17 +14,14 @@ use crate::rng::Rng;
 pub enum Effort {
     /// One of each kind of change.
     Every,
-    /// So many, of kinds drawn by chance.
+    /// This many, of random kinds.
     Some(usize),
 }
 
-/// So many bytes of text are put to the oracle at once.
+/// Bytes of text per oracle request.
 const BATCH: usize = 4_000_000;
 
-/// Reads and edits every document of the texts, and has each result judged.
-///
-/// # Errors
-/// Returns that the oracle failed; whatever is wrong with an edit is in the report.
+/// Reads and edits every document. Fails only if the oracle fails; wrong edits are recorded in the report.
 pub fn judge(
     texts: &[Text],
     effort: Effort,
@@ -67,7 +64,7 @@ struct CorpusOracle<'a> {
     rng: Rng,
 }
 
-/// An edit that was made and has to be judged.
+/// An edit that awaits the oracle.
 struct Edited {
     what: String,
     after: String,
@@ -125,7 +122,7 @@ impl CorpusOracle<'_> {
         Ok(())
     }
 
-    /// Compares what we read with what the oracle reads, wherever we claim to know.
+    /// Compares our values with the oracle's, except in documents where we report a problem.
     fn agrees(&mut self, readings: &[Reading], documents: &[Value]) -> bool {
         if readings.len() != documents.len() {
             self.wrong(&format!(
@@ -197,7 +194,6 @@ impl CorpusOracle<'_> {
         }
     }
 
-    /// Judges one edit.
     fn compare(&mut self, edited: &Edited, answer: &Answer) {
         let before = &self.text.bytes;
         let Edited {

@@ -1,7 +1,4 @@
-//! Many texts, random edits of them, and whether each edit came out right.
-//!
-//! [`trees`] writes texts in the manner of public repositories, [`modules`] finds those that the sources of the
-//! pinned tools hold, and `judge` asks, edits and counts.
+//! Random edits over a corpus of YAML files: generated [`trees`], and the files in the pinned Go modules.
 
 mod judge;
 mod modules;
@@ -12,11 +9,9 @@ pub use judge::{Effort, judge};
 pub use modules::module_texts;
 pub use report::Report;
 
-/// A text and what to call it.
+/// A named YAML file.
 #[derive(Debug, Clone)]
 pub struct Text {
-    /// Where it comes from.
     pub name: String,
-    /// What it says.
     pub bytes: String,
 }

@@ -8,11 +8,8 @@ use anyhow::{Context, Result, ensure};
 
 use super::Text;
 
-/// Reads every YAML file of every Go module that the tools are pinned to, each content once, after fetching the
-/// modules that are missing. Returns also how many files are no UTF-8.
-///
-/// # Errors
-/// Returns what is missing to fetch them, or that there are suspiciously few.
+/// Returns the distinct YAML files of the pinned Go modules, and the number of files that are not UTF-8. Fetches
+/// missing modules.
 pub fn module_texts() -> Result<(Vec<Text>, usize)> {
     let mut texts = Vec::new();
     let mut seen = HashSet::new();

@@ -1,33 +1,27 @@
-//! What came out of many edits.
+//! Results of a corpus run.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Counts of what came out, and everything that came out wrong.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// What was looked at.
     pub name: String,
-    /// How many texts.
     pub texts: usize,
-    /// How many of them neither reader takes.
+    /// Files that neither parser accepts.
     pub unreadable: usize,
-    /// How many of them only we do not take, by reason.
+    /// Files that only our parser rejects, by reason.
     pub not_taken: BTreeMap<String, usize>,
-    /// How many documents the others have.
     pub documents: usize,
-    /// How many edits were asked for.
     pub edits: usize,
-    /// How many edits came out as another reader expects.
+    /// Edits that the oracle confirmed.
     pub accepted: usize,
     /// The edits that were refused, by reason.
     pub refused: BTreeMap<String, Vec<String>>,
-    /// What is wrong, in words.
+    /// Failure messages.
     pub wrong: Vec<String>,
 }
 
 impl Report {
-    /// Starts to count.
     pub fn new(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -40,10 +34,7 @@ impl Report {
         self.refused.values().map(Vec::len).sum()
     }
 
-    /// Fails when anything is wrong, and shows the first of it.
-    ///
-    /// # Panics
-    /// When anything is wrong.
+    /// Panics with the first failures.
     pub fn assert_nothing_wrong(&self) {
         assert!(
             self.wrong.is_empty(),

@@ -1,7 +1,5 @@
-//! Trees in the manner of public repositories, written from a seed.
-//!
-//! Each tree is made of a few files that a person or a tool would write, filled in and varied: other names, other
-//! line ends, a byte order mark, no last line break, remarks and blank lines where lines begin.
+//! File trees modelled on public repositories, generated from a seed by varying the names, line endings, byte order
+//! marks and comments of a few templates.
 
 use super::Text;
 use crate::rng::Rng;
@@ -30,13 +28,13 @@ pub fn apps(folders: usize, seed: u64) -> Vec<Text> {
     tree("apps", APPS, folders, seed, tidy)
 }
 
-/// What a templating tool wrote.
+/// Output of a templating tool.
 pub fn rendered(folders: usize, seed: u64) -> Vec<Text> {
     let tidy = |text: String, _: &mut Rng| text;
     tree("rendered", RENDERED, folders, seed, tidy)
 }
 
-/// What several people wrote by hand over the years, on several systems.
+/// Files in unusual and inconsistent styles.
 pub fn platform(folders: usize, seed: u64) -> Vec<Text> {
     tree("platform", PLATFORM, folders, seed, vary)
 }
@@ -69,7 +67,7 @@ fn tree(
     texts
 }
 
-/// Writes a text as another person would have on another system.
+/// Randomly varies comments, line endings and the byte order mark.
 fn vary(text: String, rng: &mut Rng) -> String {
     let mut text = match rng.below(4) {
         0 => comments(&text, rng),
@@ -88,9 +86,9 @@ fn vary(text: String, rng: &mut Rng) -> String {
     text
 }
 
-/// Puts remarks and blank lines before lines that begin something.
+/// Inserts random comments and blank lines.
 fn comments(text: &str, rng: &mut Rng) -> String {
-    // Inside text of several lines they would belong to the text.
+    // Inside a multi-line scalar they would change its value.
     if text.contains(['|', '>', '\\', '%']) || text.contains("  folded") {
         return text.to_owned();
     }

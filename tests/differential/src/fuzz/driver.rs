@@ -1,4 +1,4 @@
-//! Feeds targets, for a time and by a seed.
+//! Runs a fuzz target for a given time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,28 +11,23 @@ use super::noise::Noise;
 /// A run without a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Run {
-    /// How many inputs were tried.
     pub inputs: u64,
 }
 
-/// An input with a wrong answer.
+/// A failing input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// The input, made as short as was easy.
+    /// The input after shrinking.
     pub input: Vec<u8>,
-    /// What is wrong.
     pub message: String,
 }
 
-/// No input takes longer than this, on any machine.
+/// An input that takes longer than this counts as a hang.
 const HANGS: Duration = Duration::from_secs(60);
 
-/// Feeds a target with noise for a time.
-///
-/// # Errors
-/// Returns the first input with a wrong answer.
+/// Runs a target on random inputs and returns the first failure.
 pub fn drive(target: Target, seed: u64, time: Duration) -> Result<Run, Failure> {
-    // What is tried now: the count tells the watch whether it is still the same.
+    // The current input and its number, for hang detection.
     let current = Arc::new(Mutex::new((0_u64, Vec::new())));
     let shared = Arc::clone(&current);
     let worker = thread::spawn(move || feed(target, seed, time, &shared));
@@ -83,7 +78,7 @@ fn feed(
     Ok(Run { inputs })
 }
 
-/// Asks once; a panic is a wrong answer.
+/// Runs one input and converts a panic into an error.
 pub fn try_one(target: Target, input: &[u8]) -> Result<(), String> {
     catch_unwind(AssertUnwindSafe(|| target(input))).unwrap_or_else(|panic| {
         let text = panic
@@ -94,7 +89,7 @@ pub fn try_one(target: Target, input: &[u8]) -> Result<(), String> {
     })
 }
 
-/// Takes out what the failure does not need: halves, then quarters, down to single bytes.
+/// Shrinks a failing input by removing halves, then quarters, down to single bytes.
 fn shorten(target: Target, mut failure: Failure) -> Failure {
     let mut size = failure.input.len() / 2;
     while size > 0 {

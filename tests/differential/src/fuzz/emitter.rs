@@ -1,4 +1,4 @@
-//! Bytes as a value: its canonical text reads back as the same value, to us and to another reader.
+//! Fuzz target: emitted YAML parses back to the same value, with our parser and with `serde_yaml`.
 
 use manifests::yaml;
 use serde_json::{Map, Number, Value};
@@ -6,10 +6,6 @@ use serde_json::{Map, Number, Value};
 use super::ensure;
 use crate::rng::Rng;
 
-/// Writes and reads a value made from the bytes.
-///
-/// # Errors
-/// Returns what is wrong.
 pub fn check(bytes: &[u8]) -> Result<(), String> {
     let text = String::from_utf8_lossy(bytes);
     let object = Maker {

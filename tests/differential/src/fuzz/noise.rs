@@ -1,10 +1,10 @@
-//! Texts with something wrong with them.
+//! Mutated YAML fragments.
 
 use crate::change::{AWKWARD, LINES};
 use crate::corpus::{Text, trees};
 use crate::rng::Rng;
 
-/// Pieces that the syntax has a use for.
+/// YAML syntax tokens.
 const TOKENS: [&str; 44] = [
     "\n",
     "\r\n",
@@ -52,7 +52,7 @@ const TOKENS: [&str; 44] = [
     "\0",
 ];
 
-/// A source of noise over pieces of a corpus.
+/// A generator of fuzz inputs.
 #[derive(Debug)]
 pub struct Noise {
     texts: Vec<Text>,
@@ -60,7 +60,6 @@ pub struct Noise {
 }
 
 impl Noise {
-    /// Starts from a seed.
     pub fn new(seed: u64) -> Self {
         let mut texts = trees::platform(3, seed);
         texts.extend(trees::apps(1, seed));
@@ -121,7 +120,7 @@ impl Noise {
             6 => self.insert(bytes, at, &LINES),
             7 => self.lines(bytes),
             8 => {
-                // Deeper or flatter from one line on.
+                // Change the indentation of one line.
                 let start = bytes[..at]
                     .iter()
                     .rposition(|byte| *byte == b'\n')

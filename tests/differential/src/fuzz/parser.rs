@@ -1,4 +1,4 @@
-//! Bytes as a text: reading it never panics, agrees with itself, and agrees with another reader where both know.
+//! Fuzz target: the parser does not panic, its entry points agree, and it agrees with `serde_yaml`.
 
 use manifests::yaml::{self, EditError};
 use serde::Deserialize;
@@ -6,10 +6,6 @@ use serde_json::Value;
 
 use super::ensure;
 
-/// Reads the bytes.
-///
-/// # Errors
-/// Returns what is wrong.
 pub fn check(bytes: &[u8]) -> Result<(), String> {
     let Ok(text) = str::from_utf8(bytes) else {
         return Ok(());
@@ -55,7 +51,7 @@ pub fn check(bytes: &[u8]) -> Result<(), String> {
         format!("a missing document gives {past:?}")
     })?;
     let certain = readings.iter().all(|reading| reading.problem.is_none());
-    // To the other reader, a text without a document has an empty one.
+    // `serde_yaml` reads an empty stream as one null document.
     if certain
         && !readings.is_empty()
         && let Some(theirs) = another_reading(text)
@@ -72,8 +68,7 @@ pub fn check(bytes: &[u8]) -> Result<(), String> {
     Ok(())
 }
 
-/// Reads the text by the rules of YAML 1.2; `None` where it has what those rules and ours differ on, beside the
-/// types of plain scalars.
+/// Parses as YAML 1.2; `None` if the text uses syntax on which 1.1 and 1.2 differ.
 fn another_reading(text: &str) -> Option<Vec<serde_yaml::Value>> {
     let breaks = |c: char| matches!(c, '\u{85}' | '\u{2028}' | '\u{2029}' | '\u{feff}');
     if text.contains(breaks) || text.contains("<<") || text.contains('!') || text.contains('%') {
@@ -84,8 +79,7 @@ fn another_reading(text: &str) -> Option<Vec<serde_yaml::Value>> {
         .collect()
 }
 
-/// Says whether a value by the rules of YAML 1.1 may be one by those of 1.2: text that looks like a number, a
-/// truth value or nothing may be either.
+/// Whether a YAML 1.1 and a YAML 1.2 value match, allowing for plain scalars that resolve to different types.
 fn may_be(ours: &Value, theirs: &serde_yaml::Value) -> bool {
     use serde_yaml::Value as Theirs;
     match (ours, theirs) {
@@ -111,7 +105,7 @@ fn may_be(ours: &Value, theirs: &serde_yaml::Value) -> bool {
     }
 }
 
-/// Says whether the readers may take a plain text for different types.
+/// Whether the parsers may take a plain text for different types.
 fn has_two_types(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_digit() || "+-.yYnNtTfFoO~".contains(c))
 }

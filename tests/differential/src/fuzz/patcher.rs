@@ -1,4 +1,4 @@
-//! Bytes as a text with edits: each edit says exactly what was wanted and leaves the rest alone, or is refused.
+//! Fuzz target: an edit gives the desired value and leaves other documents unchanged, or is refused.
 
 use manifests::yaml::{self, EditError, Reading};
 use serde_json::Value;
@@ -8,9 +8,6 @@ use crate::change::{self, Change};
 use crate::rng::Rng;
 
 /// Edits the bytes; which edits is decided by the bytes as well.
-///
-/// # Errors
-/// Returns what is wrong.
 pub fn check(bytes: &[u8]) -> Result<(), String> {
     let Ok(text) = str::from_utf8(bytes) else {
         return Ok(());

@@ -1,16 +1,13 @@
-//! Bytes as a template of a commit message: it is read or refused, prints the same each time, and never too much.
+//! Fuzz target: a commit message template renders deterministically and within the size limit.
 
 use super::ensure;
 use crate::rng::Rng;
 use crate::wording::{Commit, PIECES, commit};
 
-/// The most that a template may print.
+/// Maximum output in bytes.
 const MOST: usize = 1 << 21;
 
 /// Reads and executes a template made from the bytes.
-///
-/// # Errors
-/// Returns what is wrong.
 pub fn check(bytes: &[u8]) -> Result<(), String> {
     let as_it_is = String::from_utf8_lossy(bytes);
     let from_pieces: String = bytes

@@ -1,9 +1,7 @@
-//! Folders that were written by hand, each with what has to come of it.
+//! Fixed folders with expected results, from `data/kustomize`.
 //!
-//! A file of cases begins each of them with a line such as `## equal in overlay: what it shows`, and goes on with an
-//! archive. The mark is `equal` (both build it, to the same), `fails` (neither does), or `refused` (kustomize builds it
-//! and we do not, which is a known difference). `in overlay` names the folder to build, `skew` says that kustomize
-//! 5.5.0 answers otherwise.
+//! Each case is a line such as `## equal in overlay: title`, followed by an archive. The first word is the [`Mark`],
+//! `in overlay` names the folder to build, and `skew` means that kustomize 5.5.0 gives another result.
 
 use std::fs;
 use std::path::Path;
@@ -12,10 +10,10 @@ use anyhow::{Context, Result, bail};
 
 use super::archive::{self, Files};
 
-/// What has to come of a folder.
+/// The expected result of a case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mark {
-    /// Both build it, and to the same.
+    /// Both build it, with equal output.
     Equal,
     /// Neither builds it.
     Fails,
@@ -23,14 +21,11 @@ pub enum Mark {
     Refused,
 }
 
-/// A folder that was written by hand.
 #[derive(Debug, Clone)]
 pub struct Case {
-    /// The file of cases and what the case shows.
     pub title: String,
-    /// What has to come of it.
     pub mark: Mark,
-    /// Whether the older kustomize answers otherwise.
+    /// Whether the older kustomize gives another result.
     pub is_skewed: bool,
     /// The files of the repository.
     pub files: Files,
@@ -39,9 +34,6 @@ pub struct Case {
 }
 
 /// Reads every case.
-///
-/// # Errors
-/// Returns that a file of cases cannot be read.
 pub fn cases() -> Result<Vec<Case>> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("data/kustomize");
     let mut cases = Vec::new();

@@ -1,4 +1,4 @@
-//! How much is tried, and by which chance.
+//! Case count and seed of the kustomize tests.
 
 use std::env;
 use std::str::FromStr;
@@ -7,25 +7,18 @@ use anyhow::{Context, Result};
 
 use crate::rng::Rng;
 
-/// How many folders each property is tried with in the ordinary run.
+/// The default number of folders per test.
 const CASES: usize = 100;
-/// Decides the folders of the ordinary run.
 const SEED: u64 = 20_261_130;
 
-/// How much is tried.
 #[derive(Debug, Clone, Copy)]
 pub struct Effort {
-    /// How many folders.
     pub cases: usize,
-    /// What decides them.
     pub seed: u64,
 }
 
 impl Effort {
     /// Reads `KUSTOMIZE_CASES` and `KUSTOMIZE_SEED`, where they are set.
-    ///
-    /// # Errors
-    /// Returns that one of them is no number.
     pub fn from_environment() -> Result<Self> {
         Ok(Self {
             cases: number("KUSTOMIZE_CASES", CASES)?,
@@ -33,7 +26,6 @@ impl Effort {
         })
     }
 
-    /// Starts the choices.
     pub fn rng(self) -> Rng {
         Rng::new(self.seed)
     }

@@ -1,4 +1,4 @@
-//! Repositories with a few kustomizations on top of each other, made up by a grammar.
+//! Random repositories of layered kustomizations.
 
 use super::archive::Files;
 use super::kinds::{KINDS, Kind, NAMES, NAMESPACES, Taste};
@@ -51,7 +51,7 @@ pub fn repository(rng: &mut Rng) -> Files {
     files
 }
 
-/// An object by what patches and entries name it by.
+/// The identity by which patches and entries refer to an object.
 #[derive(Clone)]
 struct Known {
     kind: Kind,
@@ -59,7 +59,6 @@ struct Known {
     namespace: Option<&'static str>,
 }
 
-/// A kustomization in the making.
 struct Kustomization<'m> {
     rng: &'m mut Rng,
     folder: &'m str,

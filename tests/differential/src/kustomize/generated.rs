@@ -1,4 +1,4 @@
-//! Made-up generators, with inputs that hold whatever their parsers look at.
+//! Random generators whose inputs contain characters that are special to the parsers.
 
 use manifests::kustomize::generator::{GeneratorEntry, GeneratorOptions, Input, Text, file_source};
 use manifests::kustomize::node::{FileId, Site};
@@ -17,7 +17,7 @@ pub struct Generated {
     pub files: Vec<(String, Vec<u8>)>,
 }
 
-/// Pieces that mean something somewhere.
+/// Fragments that are special in env files, literals or YAML.
 const PIECES: [&[u8]; 21] = [
     b"a",
     b"b",
@@ -42,7 +42,7 @@ const PIECES: [&[u8]; 21] = [
     b"\xef\xbb\xbf",
 ];
 
-/// Keys of lines.
+/// Keys for env files.
 const ENV_KEYS: [&str; 12] = [
     "A",
     "B",
@@ -71,7 +71,7 @@ const SPECS: [&str; 9] = [
     "s.txt=q",
 ];
 
-/// Items of `files:` that are none.
+/// Invalid items of `files:`.
 const WRONG_SPECS: [&str; 3] = ["=l", "k=", "a=b=c"];
 
 /// Makes a generator.
@@ -105,14 +105,14 @@ pub fn generated(rng: &mut Rng) -> Generated {
     made
 }
 
-/// Returns a value that something is to be changed to.
+/// Returns a random value.
 pub fn value(rng: &mut Rng) -> String {
     String::from_utf8_lossy(&noise(rng, 6)).into_owned()
 }
 
 fn noise(rng: &mut Rng, most: usize) -> Vec<u8> {
     let pieces = (0..rng.below(most)).map(|_| {
-        // Anything that is no UTF-8 fails the whole of some inputs.
+        // Rare, because invalid UTF-8 fails a whole env file.
         if rng.once_in(60) {
             b"\xff".as_slice()
         } else {
@@ -145,8 +145,7 @@ impl Generated {
         files
     }
 
-    /// Returns the entry that a reader of the folder would make of all but its `files:`. Each item has a place of its
-    /// own.
+    /// Returns the parsed entry without its `files:`. Each item has a distinct site.
     pub fn entry(&self) -> GeneratorEntry<'_> {
         let number = |at: usize| u32::try_from(at).expect("because few items are made up");
         let text = |value: &str, at: usize| Text {
@@ -176,7 +175,7 @@ impl Generated {
     }
 }
 
-/// Escapes what YAML reads in another way than JSON: some characters are line breaks in one of them only.
+/// Escapes non-ASCII characters, some of which are line breaks in YAML but not in JSON.
 fn ascii(json: &str) -> String {
     let escaped = json.chars().map(|char| match char {
         ' '..='~' => char.to_string(),

@@ -1,35 +1,33 @@
-//! Objects of many kinds, and patches for them, made up by a grammar.
+//! Random objects and patches, generated from a grammar per kind.
 
 use serde_json::Value;
 
 use super::written::Written;
 use crate::rng::Rng;
 
-/// A kind and what its objects can hold.
+/// A kind and its grammar.
 #[derive(Debug, Clone, Copy)]
 pub struct Kind {
     /// The group; empty for the core group.
     pub group: &'static str,
-    /// The version.
     pub version: &'static str,
-    /// The kind.
     pub kind: &'static str,
-    /// The fields beside what every object has.
+    /// The fields other than `apiVersion`, `kind` and `metadata`.
     fields: Fields,
 }
 
-/// How far from what people write an object is.
+/// Whether a generated object follows its schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Taste {
-    /// Everything is what its field is for.
+    /// Every value has the type of its field.
     Tame,
-    /// Nulls, numbers and booleans stand anywhere, and elements lack what tells them apart.
+    /// Nulls, numbers and booleans appear anywhere, and list items may lack their merge key.
     Wild,
 }
 
 type Fields = &'static [(&'static str, Grammar)];
 
-/// What can stand at some place of a kind.
+/// The possible values of a field.
 #[derive(Debug, Clone, Copy)]
 enum Grammar {
     Word,
@@ -41,13 +39,13 @@ enum Grammar {
     /// The kind of a subject.
     Subject,
     Image,
-    /// A mapping with any keys and texts only, as kustomize wants them in labels and annotations.
+    /// A mapping of strings, as in labels and annotations.
     Texts,
     /// A mapping with any keys.
     Words,
     /// A mapping with some of these fields.
     Object(Fields),
-    /// A list of objects that each have the first field, which tells them apart, and some of the others.
+    /// A list of objects whose first field is the merge key.
     Listed(Fields),
     /// A list of words.
     List,
@@ -180,7 +178,6 @@ const RBAC: &str = "rbac.authorization.k8s.io";
 const ADMISSION: &str = "admissionregistration.k8s.io";
 const RULES: Fields = &[("rules", Listed(&[("verbs", List)]))];
 
-/// The kinds of which objects are made up.
 pub const KINDS: [Kind; 24] = [
     kind("apps", "v1", "Deployment", WORKLOAD),
     kind("apps", "v1", "ReplicaSet", WORKLOAD),
@@ -218,7 +215,7 @@ pub const KINDS: [Kind; 24] = [
     kind("autoscaling", "v2", "HorizontalPodAutoscaler", SCALER),
 ];
 
-/// Names that objects share, so that entries and references meet them.
+/// A small set of names, so that entries and references often match.
 pub const NAMES: [&str; 8] = [
     "one", "two", "three", "four", "five", "six", "seven", "default",
 ];
@@ -308,7 +305,7 @@ struct Maker<'d> {
 impl Maker<'_> {
     fn value(&mut self, grammar: Grammar) -> Written {
         if self.is_null(grammar) {
-            // Kustomize makes an empty text of nothing where what is around it stands in a flow.
+            // In a flow collection, kustomize turns an empty null into an empty string.
             let null = match self.taste {
                 Taste::Tame => self.rng.one(&["null", "~"]),
                 Taste::Wild => self.rng.one(&["null", "~", ""]),
@@ -409,7 +406,7 @@ impl Maker<'_> {
         Written::List(elements)
     }
 
-    /// Lets a mapping of a patch order something, now and then.
+    /// Sometimes adds a `$patch` directive to a mapping of a patch.
     fn order(&mut self, mut mapping: Written) -> Written {
         let times = match self.taste {
             Taste::Tame => 40,

@@ -1,4 +1,4 @@
-//! Folders for every combination of what one feature depends on.
+//! Exhaustive combinations of the inputs of one feature.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use super::archive::{self, Files};
 
-/// Kinds as kustomize's transformers know or do not know them.
+/// Kinds that kustomize knows, and some that it does not.
 const KINDS: [(&str, &str); 25] = [
     ("v1", "Namespace"),
     ("v1", "ConfigMap"),
@@ -124,7 +124,7 @@ pub fn images() -> Vec<Files> {
     folders
 }
 
-/// Kinds with places for labels: the way to each place, as it is nested in the document.
+/// Kinds with label fields, each with a body that contains them.
 const LABELLED: [(&str, &str, &str); 14] = [
     (
         "apps/v1",
@@ -186,7 +186,7 @@ const LABELLED: [(&str, &str, &str); 14] = [
     ("v1", "ConfigMap", "data: {a: b}"),
 ];
 
-/// What writes labels and annotations.
+/// Kustomization fields that add labels or annotations.
 const LABELLERS: [&str; 6] = [
     "labels: [{pairs: {new: label}}]",
     "labels: [{pairs: {new: label}, includeTemplates: true}]",
@@ -227,7 +227,7 @@ pub fn labels() -> Vec<Files> {
     folders
 }
 
-/// Scalars that readers disagree about.
+/// Scalars that parsers disagree about.
 const SCALARS: [&str; 60] = [
     "yes",
     "no",
@@ -291,7 +291,7 @@ const SCALARS: [&str; 60] = [
     "0xZZ",
 ];
 
-/// Where each of them is put.
+/// Positions for a scalar.
 const PLACES: [&str; 5] = [
     "metadata:\n  name: one\n  annotations:\n    a: SCALAR\n",
     "metadata:\n  name: one\n  labels:\n    a: SCALAR\n",
@@ -317,12 +317,12 @@ pub fn scalars() -> Vec<Files> {
     folders
 }
 
-/// The record of which lists are merged by what.
+/// The table of merge keys.
 const MERGE_KEYS: &str = "../../controllers/files/kustomize/data/merge_keys.jsonl";
 /// Deeper lists are lists of the same types again.
 const MAX_DEPTH: usize = 9;
 
-/// A line of the record.
+/// A line of the table.
 #[derive(Deserialize)]
 struct Line {
     #[serde(rename = "type")]
@@ -340,13 +340,10 @@ struct Field {
     keys: Vec<String>,
 }
 
-/// A step of a way to a list: the key, and what tells the elements apart where there are any.
+/// The path to a list: each step is a field and its merge keys, if any.
 type Way = Vec<(String, Vec<String>)>;
 
 /// Every list of every built-in kind that is merged by keys: two elements, patched by one of them and a new one.
-///
-/// # Errors
-/// Returns that the record cannot be read.
 pub fn merged_lists() -> Result<Vec<Files>> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(MERGE_KEYS);
     let record = fs::read_to_string(&path).with_context(|| format!("cannot read {MERGE_KEYS}"))?;

@@ -1,10 +1,8 @@
-//! Holds our renderer against kustomize's own library.
+//! Support for differential tests against kustomize's library.
 //!
-//! Reading order: [`oracle`] builds folders with the library, [`ours`] with our renderer; [`archive`] writes folders down
-//! as one text; [`tally`] compares and counts, [`shrink`] makes what differs smaller, [`effort`] says how much. Where the folders come from: [`cases`] were
-//! written by hand, [`matrix`] combines, [`patched`], [`generated`] and [`folders`] are made up, of [`kinds`] and
-//! [`written`]. [`mutation`] changes inputs, [`live`] objects; [`removed`] takes objects out.
-//! [`unusual`] respells files.
+//! [`oracle`] builds folders with the library and [`ours`] with our renderer; [`tally`] compares and [`shrink`]
+//! minimizes. Folders are fixed ([`cases`]), exhaustive ([`matrix`], [`unusual`]) or random ([`patched`],
+//! [`generated`], [`folders`]). [`mutation`] changes inputs, [`live`] changes objects and [`removed`] removes them.
 
 pub mod archive;
 pub mod cases;

@@ -1,7 +1,5 @@
-//! One input says something else: exactly the values that name it as their supplier change.
-//!
-//! This needs nobody to say what a folder builds to. Kustomize builds it before and after; we say which values an input
-//! supplies.
+//! Mutation test of supplier tracking: changing one input must change, in kustomize's output, exactly the values that
+//! we attribute to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,13 +11,12 @@ use serde_json::Value;
 
 use super::archive::Files;
 
-/// A value of a build: the position of its object, and the way to it as a JSON pointer.
+/// A rendered value: the index of its object and a JSON pointer.
 pub type Leaf = (usize, String);
 
 /// A change of one input.
 #[derive(Debug, Clone)]
 pub struct Mutation {
-    /// What was changed, for people.
     pub title: String,
     /// The files with the change.
     pub files: Files,
@@ -29,18 +26,18 @@ pub struct Mutation {
     pub hashed: BTreeSet<Leaf>,
 }
 
-/// An input that can be changed without a value being found in another place afterwards.
+/// An input that can change without moving any value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Input {
     /// A scalar in a line of YAML.
     Scalar(Site),
-    /// What is behind the equals sign of a literal or a line.
+    /// The value of a literal or an env line.
     Pair(Site),
     /// A whole file.
     Content(FileId),
 }
 
-/// Keys that tell elements apart, name objects, or decide what else is meant.
+/// Merge keys and identity fields, which are not mutated.
 const IDENTIFYING: [&str; 15] = [
     "apiVersion",
     "kind",
@@ -59,7 +56,7 @@ const IDENTIFYING: [&str; 15] = [
     "devicePath",
 ];
 
-/// Changes each input of a render that can be changed, one in each answer.
+/// Returns one mutation for each input that can be changed.
 pub fn mutations(files: &Files, render: &Render) -> Vec<Mutation> {
     let mut suppliers: BTreeMap<Input, BTreeSet<Leaf>> = BTreeMap::new();
     let mut kept: BTreeSet<Input> = BTreeSet::new();
@@ -71,7 +68,7 @@ pub fn mutations(files: &Files, render: &Render) -> Vec<Mutation> {
                 hashed.insert((index, pointer.to_owned()));
             }
             if let Supplier::Derived(derived) = supplier {
-                // What a transformer overwrote may say what it looks for.
+                // The overwritten value may determine what the transformer matches.
                 kept.extend(inputs(&derived.over));
             }
             for input in inputs(supplier) {
@@ -210,10 +207,10 @@ fn of_parts(parts: &ImageParts) -> Vec<Input> {
     parts.into_iter().flatten().flat_map(of_part).collect()
 }
 
-/// Whether another value could make another object, another element or another entry meant.
+/// Whether changing the value could select another object, list item or entry.
 fn is_identifying(pointer: &str, supplier: &Supplier) -> bool {
     match supplier {
-        // What a transformer writes into such a field is written into all of them.
+        // The transformer changes all namespace fields consistently.
         Supplier::Namespace(_) => false,
         // Another text would lack the var or the delimiter.
         Supplier::Derived(derived) if derived.pieces.len() > 1 || is_part(derived) => true,
@@ -227,7 +224,7 @@ fn is_part(derived: &Derived) -> bool {
     sources.any(|source| matches!(source, PieceSource::Input(input) if !input.before.is_empty() || !input.after.is_empty()))
 }
 
-/// Writes another scalar of the same kind to where one starts.
+/// Replaces the scalar at an offset with another of the same type.
 fn with_other_scalar(content: &[u8], at: usize) -> Option<Vec<u8>> {
     let (before, from) = content.split_at_checked(at)?;
     let is_end = |byte: &u8| match from.first() {
@@ -241,7 +238,7 @@ fn with_other_scalar(content: &[u8], at: usize) -> Option<Vec<u8>> {
     let other: &[u8] = match written {
         [b'"', ..] => b"\"mutant",
         [b'\'', ..] => b"'mutant",
-        // The content of a block and of an alias stands elsewhere, and an entry may lack what it supplies.
+        // Block scalars, aliases, tags and collections have no scalar at this offset.
         [b'|' | b'>' | b'*' | b'&' | b'!' | b'{' | b'[', ..] => return None,
         b"true" => b"false",
         [b'0'..=b'9', ..] => b"97531",

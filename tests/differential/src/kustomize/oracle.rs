@@ -32,7 +32,7 @@ struct Question<'a> {
     unrestricted: bool,
 }
 
-/// What a folder builds to: its objects in the order of accumulation, or why it cannot be built.
+/// The built objects in accumulation order, or the build error.
 pub type Answer = Result<Vec<Value>, String>;
 
 #[derive(Deserialize)]
@@ -43,10 +43,7 @@ struct Line {
 }
 
 impl Oracle {
-    /// Builds the oracle where it is missing, and starts it.
-    ///
-    /// # Errors
-    /// Returns what is missing to build or start it.
+    /// Builds the oracle if it is missing, and starts it.
     pub fn start(version: Version) -> Result<Self> {
         let tool = match version {
             Version::Followed => Tool::KustomizeOracle,
@@ -55,12 +52,7 @@ impl Oracle {
         Program::start(tool, &[]).map(Self)
     }
 
-    /// Builds some folders, each of some files, and returns the answers in the same order.
-    ///
-    /// Files outside of a folder may be read, and long binary values have no line breaks, as the API server has them.
-    ///
-    /// # Errors
-    /// Returns that the oracle died or does not make sense.
+    /// Builds folders without load restrictions. Line breaks in base64 values are removed, as by the API server.
     pub fn build<'f>(
         &mut self,
         folders: impl IntoIterator<Item = (&'f Files, &'f str)>,
@@ -68,10 +60,7 @@ impl Oracle {
         self.build_with(folders, true)
     }
 
-    /// Builds some folders, each of which may read its own files and other folders only, as is the rule.
-    ///
-    /// # Errors
-    /// Returns that the oracle died or does not make sense.
+    /// Builds folders with kustomize's default load restrictions.
     pub fn build_restricted<'f>(
         &mut self,
         folders: impl IntoIterator<Item = (&'f Files, &'f str)>,
@@ -103,7 +92,7 @@ impl Oracle {
     }
 }
 
-/// Writes the content of files in the way that Go reads bytes.
+/// Serializes file contents as base64, as Go expects for `[]byte`.
 fn encoded<S: Serializer>(files: &Files, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_map(
         files

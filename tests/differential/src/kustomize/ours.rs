@@ -8,9 +8,6 @@ use serde_json::Value;
 use super::archive::Files;
 
 /// Renders a folder of some files.
-///
-/// # Errors
-/// Returns why it is not rendered, in words.
 pub fn render(files: &Files, folder: &str) -> Result<Render, String> {
     let tree = tree(files)?;
     let render = build(tree.tree(), &root(folder)?).map_err(|error| told(&error))?;
@@ -24,17 +21,11 @@ pub fn render(files: &Files, folder: &str) -> Result<Render, String> {
 }
 
 /// Renders a folder apart from its charts, remote files and plugins.
-///
-/// # Errors
-/// Returns why it is not rendered, in words.
 pub fn render_open(files: &Files, folder: &str) -> Result<Render, String> {
     build(tree(files)?.tree(), &root(folder)?).map_err(|error| told(&error))
 }
 
 /// Validates the root of some files as a folder.
-///
-/// # Errors
-/// Returns the issues that refuse it.
 pub fn accept(files: &Files) -> Result<(), String> {
     let folder = Folder::read(tree(files)?.tree(), FolderPath::root(), &Joining::default());
     let folder = folder.map_err(|error| error.to_string())?;
@@ -55,10 +46,7 @@ pub fn without_hashes(objects: &[Value], renders: &[&Render]) -> Vec<Value> {
     serde_json::from_str(&text).unwrap_or_default()
 }
 
-/// Says whether every kustomization that a folder reads is content with the files of its own folder.
-///
-/// # Errors
-/// Returns why the folder cannot be surveyed, in words.
+/// Whether the folder builds under kustomize's default load restrictions.
 pub fn is_restricted(files: &Files, folder: &str) -> Result<bool, String> {
     let tree = tree(files)?;
     let graph = graph(tree.tree(), &root(folder)?).map_err(|error| error.to_string())?;
@@ -66,10 +54,6 @@ pub fn is_restricted(files: &Files, folder: &str) -> Result<bool, String> {
     Ok(readers.all(|reader| reader.unrestricted().is_empty()))
 }
 
-/// Makes a tree of some files.
-///
-/// # Errors
-/// Returns which path is none, in words.
 pub fn tree(files: &Files) -> Result<FilesInMemory, String> {
     let mut tree = FilesInMemory::default();
     for (path, content) in files {
@@ -87,9 +71,6 @@ fn root(folder: &str) -> Result<FolderPath, String> {
 }
 
 /// Renders a folder and returns its objects.
-///
-/// # Errors
-/// Returns why it is not rendered, in words.
 pub fn objects(files: &Files, folder: &str) -> Result<Vec<Value>, String> {
     let render = render(files, folder)?;
     Ok(render

@@ -1,4 +1,4 @@
-//! Made-up objects and patches for them.
+//! Random objects and patches for them.
 
 use super::archive::Files;
 use super::kinds::{KINDS, Taste};
@@ -8,9 +8,7 @@ use crate::rng::Rng;
 /// An object and a patch that matches it.
 #[derive(Debug, Clone)]
 pub struct Patched {
-    /// The object.
     pub base: Written,
-    /// The patch.
     pub patch: Written,
 }
 
@@ -18,7 +16,7 @@ pub struct Patched {
 pub fn patched(rng: &mut Rng) -> Patched {
     let kind = loop {
         let kind = rng.one(&KINDS);
-        // Subjects without a name or with another type are a matter of references.
+        // Malformed subjects fail in reference resolution, which is not tested here.
         if kind.kind != "RoleBinding" {
             break kind;
         }

@@ -1,7 +1,7 @@
-//! Objects that are taken out of folders without a document of their own, and brought back.
+//! Removing and restoring generated and inherited objects.
 //!
-//! A file of cases begins each of them with a line such as `## patch Deployment team/web of app: what it shows`: what
-//! has to take the object away, the object as it is built, the folder to build, which is also what may be written.
+//! Each case in `data/removals.txt` starts with a line such as `## patch Deployment team/web of app: title`: the
+//! removal method, the rendered object and the writable folder.
 
 use std::fs;
 use std::path::Path;
@@ -21,7 +21,6 @@ use crate::rng::Rng;
 /// An object to take out of a folder.
 #[derive(Debug, Clone)]
 pub struct Removal {
-    /// What the case shows.
     pub title: String,
     /// The files before.
     pub files: Files,
@@ -33,30 +32,26 @@ pub struct Removal {
     name: String,
 }
 
-/// What takes an object away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Way {
     Patch,
     Generator,
 }
 
-/// What became of a folder.
+/// The files after removing and restoring.
 #[derive(Debug, Clone)]
 pub struct Outcome {
     /// The position of the object in the build.
     pub at: usize,
     /// The files without it.
     pub without: Files,
-    /// Whether entries went with it that do not come back.
+    /// Whether orphaned entries were removed. They are not restored.
     pub has_orphans: bool,
-    /// The files with it again; nothing where its generator is gone.
+    /// The files after restoring; `None` for a generated object.
     pub back: Option<Files>,
 }
 
 /// Reads every case.
-///
-/// # Errors
-/// Returns that the file of cases cannot be read.
 pub fn removals() -> Result<Vec<Removal>> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("data/removals.txt");
     let text =
@@ -93,7 +88,7 @@ fn read(case: &str) -> Result<Removal> {
 }
 
 impl Removal {
-    /// Picks an object of a folder that is made up.
+    /// Picks a random object of a folder.
     pub fn pick(files: &Files, folder: &str, render: &Render, rng: &mut Rng) -> Option<Self> {
         let object = rng.pick(&render.objects)?;
         let source = render
@@ -114,10 +109,7 @@ impl Removal {
         })
     }
 
-    /// Takes the object out and brings it back; or returns why it stays.
-    ///
-    /// # Errors
-    /// Returns what cannot be built.
+    /// Removes and restores the object, or returns the refusal.
     pub fn play(&self) -> Result<Result<Outcome, Refusal>> {
         let root = FolderPath::new(&self.folder)?;
         let tree = ours::tree(&self.files).map_err(anyhow::Error::msg)?;

@@ -1,11 +1,8 @@
-//! Makes a repository smaller while it still shows something.
+//! Minimizes a failing repository.
 
 use super::archive::Files;
 
-/// Takes out whatever can go: whole files, and lines with all that is indented below them.
-///
-/// # Errors
-/// Returns why it could not be found out whether a repository still shows it.
+/// Removes files and indented blocks for as long as the predicate stays true.
 pub fn shrink<E>(
     files: &Files,
     mut shows: impl FnMut(&Files) -> Result<bool, E>,
@@ -52,7 +49,7 @@ fn without_block(files: &Files, path: &str, at: usize) -> Option<Files> {
     Some(smaller)
 }
 
-/// Returns how far a line is indented; an item of a list counts as below what its dash stands under.
+/// Returns the nesting depth of a line. A list item is deeper than a key in the same column.
 fn depth(line: &str) -> usize {
     let indent = line.len() - line.trim_start_matches(' ').len();
     2 * indent + usize::from(line.trim_start().starts_with("- "))

@@ -1,4 +1,4 @@
-//! What came of the comparisons, and the smallest difference.
+//! Counts comparison results and reports the smallest difference.
 
 use std::fmt;
 
@@ -10,7 +10,6 @@ use super::effort::Effort;
 use super::oracle::Answer;
 use super::shrink::shrink;
 
-/// What came of some comparisons.
 #[derive(Debug, Default)]
 pub struct Tally {
     equal: usize,
@@ -27,17 +26,17 @@ struct Difference {
     theirs: Answer,
 }
 
-/// Differences that are accepted: parts of the reasons for which we refuse what kustomize builds.
+/// Substrings of the reasons for which we may refuse a folder that kustomize builds.
 #[derive(Debug, Clone, Copy)]
 pub enum Accepted {
-    /// Each of them has to occur, or it is to be taken out.
+    /// Each reason must occur.
     Exactly(&'static [&'static str]),
-    /// Chance decides which of them occur.
+    /// Any of the reasons may occur.
     Among(&'static [&'static str]),
 }
 
 impl Tally {
-    /// Holds what we make of a folder against what the library makes of it.
+    /// Records one comparison.
     pub fn compare(&mut self, folder: &Files, ours: Answer, theirs: Answer) {
         match (ours, theirs) {
             (Ok(ours), Ok(theirs)) if are_equal(&ours, &theirs) => self.equal += 1,
@@ -51,10 +50,7 @@ impl Tally {
         }
     }
 
-    /// Makes the smallest folder that differs even smaller; both are asked again and again.
-    ///
-    /// # Errors
-    /// Returns that one of them could not be asked.
+    /// Minimizes the smallest differing folder.
     pub fn shrink(
         &mut self,
         mut both: impl FnMut(&Files) -> Result<(Answer, Answer)>,

@@ -1,17 +1,16 @@
-//! Values together with how they are written, for folders that are made up.
+//! YAML values with explicit spelling, for generated folders.
 
 use serde_json::Value;
 
 /// A value and its spelling.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Written {
-    /// A scalar as it is written, and what that means.
+    /// The source text and value of a scalar.
     Scalar(String, Value),
-    /// A list.
     List(Vec<Self>),
     /// A mapping, in the order of its keys.
     Map(Vec<(String, Self)>),
-    /// A value that stands on one line, between brackets or braces where it is no scalar.
+    /// A value in flow style.
     Flow(Box<Self>),
 }
 
@@ -106,7 +105,7 @@ impl Written {
         }
     }
 
-    /// Whether the value stands on the line of its key.
+    /// Whether the value fits on the line of its key.
     fn is_flat(&self) -> bool {
         match self {
             Self::Scalar(..) | Self::Flow(_) => true,

@@ -1,7 +1,5 @@
-//! A case: a folder as people left it, what happened to the objects, and what must come of it.
-//!
-//! [`Draft`] makes one, page by page. Whoever drafts a case says what each page must become, so the judge needs
-//! nothing of the planner's.
+//! Test cases for plain folders. [`CaseBuilder`] records the expected result for each document, independently of the
+//! planner.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,37 +18,32 @@ use crate::rng::Rng;
 /// The folder that is written.
 pub const FOLDER: &str = "live";
 
-/// A folder, what is wanted of it, and what must come of it.
+/// A folder, intents and the expected outcome.
 #[derive(Debug)]
 pub struct Case {
-    /// Which one it is.
     pub number: u64,
-    /// The files of the repository.
     pub before: FilesInMemory,
-    /// What happened.
     pub intents: Vec<Intent>,
-    /// How the target is set up.
     pub policy: Policy,
-    /// What there is to encrypt with.
     pub keys: Keys,
-    /// What each file must become; the others stay as they are.
+    /// Expected results by file. Other files must not change.
     pub after: BTreeMap<RepoPath, After>,
     /// The objects that must be refused, with the code.
     pub refused: BTreeMap<ResourceId, RefusalCode>,
     /// Whether the whole folder must be refused.
     pub folder_refused: bool,
-    /// What must be counted as kept although its object is gone.
+    /// Deleted objects whose documents must be reported as retained.
     pub retained: BTreeSet<ResourceId>,
-    /// The remarks in each document of each file.
+    /// The comments in each document of each file.
     pub comments: BTreeMap<(RepoPath, usize), Vec<Comment>>,
-    /// What each document of each file says.
+    /// The initial value of each document.
     pub values: BTreeMap<(RepoPath, usize), Value>,
-    /// So many lines of the document may change for one that a change needs, where it is not one.
+    /// A multiplier for the number of lines that may change in a document.
     pub spread: BTreeMap<(RepoPath, usize), usize>,
 }
 
 impl Case {
-    /// Tells what happens to a folder, and nothing of what must come of it.
+    /// Makes a case without expectations.
     pub fn of(before: FilesInMemory, intents: Vec<Intent>, policy: Policy) -> Self {
         Self {
             number: 0,
@@ -69,67 +62,58 @@ impl Case {
     }
 }
 
-/// What there is to encrypt with.
+/// The available encryption keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Keys {
-    /// Nothing.
     None,
     /// A recipient and its private key.
     Both,
-    /// A recipient, and what tells that nothing changed.
+    /// A recipient and a fingerprint key, without the private key.
     Fingerprint,
 }
 
-/// What a file must become.
+/// The expected state of a file.
 #[derive(Debug, Clone)]
 pub enum After {
-    /// These pages, in this order. It is gone where none is left.
+    /// These documents in order. The file is deleted if none is left.
     Pages(Vec<Page>),
-    /// An encrypted document that opens to this.
+    /// An encrypted document with this plaintext.
     Encrypted(Value),
-    /// Anything, as long as it is there.
+    /// The file exists, with any content.
     There,
-    /// What stood there was replaced in the same step: it is gone.
+    /// The file is deleted.
     Gone,
 }
 
-/// What a document must become.
+/// The expected state of a document. Indexes refer to the original file.
 #[derive(Debug, Clone)]
 pub enum Page {
-    /// It keeps its bytes.
     Kept(usize),
-    /// It says this, and nothing else of it changes.
     Edited(usize, Value),
-    /// It is taken out.
     Removed(usize, ResourceId),
-    /// It is new and says this.
     New(Value),
 }
 
-/// Where a document stands in a draft.
+/// The file and index of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct At {
-    /// The file.
     pub path: RepoPath,
-    /// The position in it.
     pub index: usize,
 }
 
-/// A document in a draft.
+/// A document of the initial folder.
 #[derive(Debug, Clone)]
 pub struct Sheet {
-    /// What it says.
     pub value: Value,
-    /// The lines, where somebody wrote them out instead of leaving them to a hand.
+    /// Verbatim YAML, used instead of generated text.
     pub text: Option<String>,
-    /// The style, where it matters.
+    /// The style; random if `None`.
     pub style: Option<Style>,
-    /// So many lines may change for one that a change needs.
+    /// A multiplier for the number of lines that may change.
     pub spread: usize,
 }
 
 impl Sheet {
-    /// A document in some hand.
     pub fn of(value: Value) -> Self {
         Self {
             value,
@@ -139,7 +123,6 @@ impl Sheet {
         }
     }
 
-    /// A document in a given style.
     pub fn styled(value: Value, style: Option<Style>) -> Self {
         Self {
             style,
@@ -147,7 +130,6 @@ impl Sheet {
         }
     }
 
-    /// A document that somebody wrote out.
     pub fn written(value: Value, text: String) -> Self {
         Self {
             text: Some(text),
@@ -159,29 +141,23 @@ impl Sheet {
 /// How the documents of a file are put together.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Framing {
-    /// The first document has a separator above it, and perhaps a licence above that.
+    /// The first document starts with `---`.
     pub marked: bool,
-    /// A remark above everything.
+    /// The file starts with a comment.
     pub headed: bool,
-    /// A byte order mark.
     pub bom: bool,
-    /// Lines end as on Windows.
     pub crlf: bool,
-    /// The last line has no end.
+    /// There is no final newline.
     pub open: bool,
-    /// A marker behind the last document.
+    /// The last document ends with `...`.
     pub closed: bool,
     /// Blank lines around separators.
     pub loose: bool,
 }
 
-/// A case in the making.
 pub struct Draft<'d> {
-    /// The choices.
     pub rng: &'d mut Rng,
-    /// How the target is set up.
     pub policy: Policy,
-    /// What there is to encrypt with.
     pub keys: Keys,
     files: BTreeMap<RepoPath, Vec<Sheet>>,
     framings: BTreeMap<RepoPath, Framing>,
@@ -197,7 +173,6 @@ pub struct Draft<'d> {
 }
 
 impl Framing {
-    /// Draws a framing.
     pub fn draw(rng: &mut Rng) -> Self {
         Self {
             marked: rng.once_in(4),
@@ -243,13 +218,13 @@ impl<'d> Draft<'d> {
         self.policy.placement = placement.expect("the templates of a case are valid");
     }
 
-    /// Returns a name that nothing else of the draft has.
+    /// Returns a unique name.
     pub fn name(&mut self, stem: &str) -> String {
         self.count += 1;
         format!("{stem}-{}", self.count)
     }
 
-    /// Makes an object with a name of its own.
+    /// Makes an object with a unique name.
     pub fn object(&mut self, kind: Kind) -> Value {
         let name = self.name("one");
         object(kind, &name, self.rng)
@@ -263,12 +238,11 @@ impl<'d> Draft<'d> {
         path(&format!("{folder}{name}.{end}"))
     }
 
-    /// Puts a document behind the others of a file.
+    /// Appends a document to a file.
     pub fn put(&mut self, path: &RepoPath, value: Value) -> At {
         self.put_sheet(path, Sheet::of(value))
     }
 
-    /// Puts a document behind the others of a file, in a given form.
     pub fn put_sheet(&mut self, path: &RepoPath, sheet: Sheet) -> At {
         let sheets = self.files.entry(path.clone()).or_default();
         sheets.push(sheet);
@@ -304,7 +278,7 @@ impl<'d> Draft<'d> {
         at
     }
 
-    /// Puts documents that nothing happens to into a file.
+    /// Appends documents that must not change.
     pub fn bystanders(&mut self, path: &RepoPath, count: usize) {
         for _ in 0..count {
             let kind = Kind::draw(self.rng);
@@ -314,7 +288,7 @@ impl<'d> Draft<'d> {
         }
     }
 
-    /// Puts files around that nothing happens to.
+    /// Adds files that must not change.
     pub fn surroundings(&mut self) {
         if self.rng.once_in(2) {
             let path = self.path();
@@ -333,12 +307,12 @@ impl<'d> Draft<'d> {
         }
     }
 
-    /// Puts a file below the folder that is not made of sheets.
+    /// Adds a verbatim file to the folder.
     pub fn file(&mut self, name: &str, text: &str) {
         self.raw.insert(path(name), text.as_bytes().to_vec());
     }
 
-    /// Puts a file anywhere that is not made of sheets.
+    /// Adds a verbatim file anywhere in the repository.
     pub fn file_at(&mut self, path: &RepoPath, bytes: &[u8]) {
         self.raw.insert(path.clone(), bytes.to_vec());
     }
@@ -352,15 +326,13 @@ impl<'d> Draft<'d> {
         self.framings.entry(path.clone()).or_default()
     }
 
-    /// Says that an object is live now, with this content.
     pub fn happens(&mut self, value: &Value) -> Arc<DesiredObject> {
         let object = live(value, self.rng);
         self.intents.push(Intent::Upsert(Arc::clone(&object)));
         object
     }
 
-    /// Says that a new object is live now, and returns what a document of it must say: everything, also what the
-    /// server filled in.
+    /// Upserts a new object and returns its expected document, including server defaults.
     pub fn arrives(&mut self, value: &Value) -> Value {
         let value = if self.rng.once_in(2) {
             filled(value)
@@ -372,53 +344,46 @@ impl<'d> Draft<'d> {
         value
     }
 
-    /// Says that something else is wanted.
     pub fn intends(&mut self, intent: Intent) {
         self.intents.push(intent);
     }
 
-    /// Says that an object is gone.
     pub fn goes(&mut self, value: &Value) {
         self.intents.push(Intent::Remove { id: id_of(value) });
     }
 
-    /// Says what a document must become.
     pub fn becomes(&mut self, at: &At, page: Page) {
         self.pages.insert((at.path.clone(), at.index), page);
     }
 
-    /// Says what must come behind the documents of a file, or alone in it.
+    /// Expects a new document at the end of a file.
     pub fn comes(&mut self, path: &RepoPath, value: Value) {
         self.news.entry(path.clone()).or_default().push(value);
     }
 
-    /// Says what a whole file must become.
     pub fn host_limiter(&mut self, path: &RepoPath, after: After) {
         self.after.insert(path.clone(), after);
     }
 
-    /// Edits a document: its object is live with this content, and it must say so.
+    /// Upserts an object and expects its document to be edited accordingly.
     pub fn edit(&mut self, at: &At, wanted: Value) {
         self.happens(&wanted);
         self.becomes(at, Page::Edited(at.index, wanted));
     }
 
-    /// Says that an object must be refused.
     pub fn refuses(&mut self, value: &Value, code: RefusalCode) {
         self.refused.insert(id_of(value), code);
     }
 
-    /// Says that the folder must be refused.
     pub fn refuses_folder(&mut self) {
         self.folder_refused = true;
     }
 
-    /// Says that a document must be kept and counted although its object is gone.
     pub fn retains(&mut self, value: &Value) {
         self.retained.insert(id_of(value));
     }
 
-    /// Says what every file with a changed or new document must become.
+    /// Collects the expected state of every changed file.
     fn after(&mut self) -> BTreeMap<RepoPath, After> {
         let mut after = std::mem::take(&mut self.after);
         let changed = self.pages.keys().map(|(path, _)| path);
@@ -487,15 +452,12 @@ impl<'d> Draft<'d> {
     }
 }
 
-/// Returns a path below the folder.
-///
-/// # Panics
-/// When it is none.
+/// Returns a path in the target's folder.
 pub fn path(below: &str) -> RepoPath {
     RepoPath::new(format!("{FOLDER}/{below}")).expect("the path of a case is one")
 }
 
-/// Puts documents together to a text.
+/// Joins documents into a file.
 fn frame(pages: &[String], framing: Framing, ends_in_block: bool) -> String {
     let mut text = String::new();
     if framing.headed {

@@ -15,7 +15,6 @@ use super::objects::{Kind, TEAM, id_of, live, object};
 use super::tweak::some;
 use crate::rng::Rng;
 
-/// The rows about deleted objects.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -50,7 +49,7 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-/// A sweep of a kind's collection that holds nothing but these.
+/// A snapshot of one kind with exactly these objects.
 fn sweep(
     kind: Kind,
     scope: Scope,
@@ -205,7 +204,7 @@ fn dl_6(rng: &mut Rng) -> Option<Case> {
     Some(draft.finish())
 }
 
-/// Writes a document that has a key twice, which no edit is safe in.
+/// Makes a document with a duplicate key, which cannot be edited safely.
 pub(super) fn twice(value: &Value, rng: &mut Rng) -> Sheet {
     let mut value = value.clone();
     value["zeta"] = json!(1);

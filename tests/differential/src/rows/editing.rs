@@ -10,7 +10,6 @@ use super::objects::{Kind, TEAM, container, live, number, word};
 use super::tweak::{Tweak, some};
 use crate::rng::Rng;
 
-/// The rows about edits in place.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -136,7 +135,7 @@ fn ed_3(rng: &mut Rng) -> Option<Case> {
     let mut draft = Draft::new(rng);
     let kind = Kind::draw(draft.rng);
     let mut value = draft.object(kind);
-    // What a server owns stays as the person left it, whatever it is live.
+    // Server-owned fields in a document are kept, whatever their live values.
     let uid = word(draft.rng);
     value["metadata"]["uid"] = json!(uid);
     if draft.rng.once_in(2) {
@@ -229,7 +228,7 @@ fn ed_8_rename(rng: &mut Rng) -> Option<Case> {
     Some(draft.finish())
 }
 
-/// A document that the product wrote is edited later: only what changes does.
+/// Edits a document in the canonical style of new documents.
 fn ed_9(rng: &mut Rng) -> Option<Case> {
     let mut draft = Draft::new(rng);
     let kind = Kind::draw(draft.rng);

@@ -1,4 +1,4 @@
-//! What is encrypted.
+//! Sensitive objects.
 
 use manifests::Intent;
 use manifests::plan::PruneMode;
@@ -13,7 +13,7 @@ use super::placing::built_in;
 use super::tweak::Tweak;
 use crate::rng::Rng;
 
-/// The rows about Secrets that are new.
+/// The rules about Secrets that are new.
 pub fn new_ones() -> Vec<Row> {
     vec![
         Row::promised("SE-1", "a new Secret is encrypted, and shown nowhere", se_1),
@@ -45,7 +45,7 @@ pub fn new_ones() -> Vec<Row> {
     ]
 }
 
-/// The rows about Secrets that have a document.
+/// The rules about Secrets that have a document.
 pub fn held_ones() -> Vec<Row> {
     vec![
         Row::promised(
@@ -77,13 +77,13 @@ fn secret(draft: &mut Draft<'_>) -> Value {
     draft.object(Kind::Secret)
 }
 
-/// Draws a change of what is encrypted.
+/// Makes a random change to `data`.
 fn changed(value: &Value, rng: &mut Rng) -> Option<Value> {
     let tweak = rng.one(&[Tweak::DataValue, Tweak::DataAdd, Tweak::DataRemove]);
     tweak.apply(value, rng)
 }
 
-/// Puts a sealed document into a file that has a name of any kind.
+/// Adds an encrypted file with a random extension.
 fn put_encrypted(draft: &mut Draft<'_>, value: &Value) -> RepoPath {
     let name = draft.name("held");
     let end = draft.rng.one(&[".sops.yaml", ".yaml", ".enc.yml"]);
@@ -172,7 +172,7 @@ fn se_2_onto(rng: &mut Rng) -> Option<Case> {
     Some(draft.finish())
 }
 
-/// A ConfigMap comes before a Secret by identity, and a Service behind it.
+/// By identity, a ConfigMap sorts before a Secret and a Service after it.
 fn se_2_mixed(rng: &mut Rng) -> Option<Case> {
     let mut draft = Draft::new(rng);
     draft.keys = Keys::Both;
@@ -274,7 +274,7 @@ fn se_8(rng: &mut Rng) -> Option<Case> {
         let file = draft.path();
         draft.bystanders(&file, 1);
     } else if !own {
-        // Only a folder that is empty gets the files that introduce it.
+        // Only an empty folder gets these bootstrap files.
         draft.host_limiter(&path("README.md"), After::There);
         draft.host_limiter(&path(".gittargetignore"), After::There);
     } else {
@@ -292,7 +292,7 @@ fn se_9(rng: &mut Rng) -> Option<Case> {
     let file = put_encrypted(&mut draft, &gone);
     draft.host_limiter(&file, After::Gone);
     if draft.rng.once_in(2) {
-        // The name itself is encrypted: nobody can say whose it is.
+        // A document with an encrypted name matches no object and must stay.
         let hidden = secret(&mut draft);
         let name = draft.name("hidden");
         let mut text = encrypt(&id_of(&hidden), &hidden, false, draft.rng.number());

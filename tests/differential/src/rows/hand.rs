@@ -1,47 +1,40 @@
-//! A person's hand: writes a value as YAML in one of many styles, with remarks, and knows where each remark is.
-//!
-//! It shares no code with the emitter of the product. What it writes means the value to Kubernetes; nothing but
-//! the reader of the judge says so.
+//! Writes YAML in random styles and records where its comments are. It shares no code with the product's emitter, and
+//! the oracle checks its output.
 
 use serde_json::{Map, Value};
 
 use crate::rng::Rng;
 
-/// How somebody writes.
 #[derive(Debug, Clone, Copy)]
 pub struct Style {
-    /// Blanks for each level.
+    /// Spaces per indentation level.
     pub step: usize,
-    /// Whether the dashes of a list stand below the key and not further in.
+    /// Whether list dashes are in the column of their key.
     pub flush: bool,
     /// Quotes around text that needs none.
     pub quote: Quote,
-    /// Whether remarks are written.
+    /// Whether comments are written.
     pub comments: bool,
     /// Whether blank lines are left between keys.
     pub blanks: bool,
-    /// Whether small mappings and lists stand in one line.
+    /// Whether small collections use flow style.
     pub flow: bool,
-    /// Whether numbers and truth values are written in their rarer forms.
+    /// Whether numbers and booleans are written in their rarer forms.
     pub odd: bool,
     /// Whether long text is folded.
     pub folded: bool,
-    /// Whether keys stand in another order than the alphabet's.
+    /// Whether keys are out of alphabetical order.
     pub shuffled: bool,
 }
 
-/// The quotes that somebody likes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Quote {
-    /// None where none are needed.
     None,
-    /// Single ones.
     Single,
-    /// Double ones.
     Double,
 }
 
-/// One step down a value. Items are known by what identifies them, so that they are found in another order.
+/// A path segment. List items are addressed by identity, so that paths survive reordering.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Step {
     /// To the value of a key.
@@ -52,31 +45,26 @@ pub enum Step {
     Item(Value),
 }
 
-/// A remark that the hand wrote.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Comment {
-    /// Its text, which no other remark has.
+    /// The text, unique within a case.
     pub text: String,
-    /// Whether it has a line of its own; then `at` leads to the mapping or list around it, and otherwise to the
-    /// value in its line.
+    /// If true, `at` is the path of the enclosing collection; otherwise that of the value on the same line.
     pub own_line: bool,
-    /// Where it is.
     pub at: Vec<Step>,
 }
 
 /// A written document.
 #[derive(Debug, Clone, Default)]
 pub struct Written {
-    /// The lines, each with its end.
     pub text: String,
-    /// The remarks in them, in their order.
     pub comments: Vec<Comment>,
-    /// Whether the last value is a block, which would lose its last line break without that of the file.
+    /// Whether the last value is a block scalar, which needs the file's final newline.
     pub ends_in_block: bool,
 }
 
 impl Style {
-    /// Draws a style.
+    /// Returns a random style.
     pub fn draw(rng: &mut Rng) -> Self {
         Self {
             step: rng.one(&[2, 2, 2, 4]),
@@ -92,7 +80,7 @@ impl Style {
     }
 }
 
-/// Writes a mapping. Remarks are numbered from `first` on.
+/// Writes a mapping. Comments are numbered from `first` on.
 pub fn write(value: &Map<String, Value>, style: Style, first: usize, rng: &mut Rng) -> Written {
     let mut hand = Hand {
         rng,
@@ -133,7 +121,7 @@ impl Hand<'_> {
         });
     }
 
-    /// Ends a line, perhaps behind a remark.
+    /// Ends a line, sometimes with a comment.
     fn end_line(&mut self) {
         if self.style.comments && self.rng.once_in(7) {
             self.put(" ");
@@ -143,7 +131,7 @@ impl Hand<'_> {
         self.written.ends_in_block = false;
     }
 
-    /// Writes what may stand above an entry.
+    /// Sometimes writes a blank line or a comment before an entry.
     fn above(&mut self, column: usize) {
         if self.style.blanks && self.rng.once_in(8) {
             self.put("\n");
@@ -173,7 +161,7 @@ impl Hand<'_> {
         }
     }
 
-    /// Puts the keys into the order in which somebody writes them.
+    /// Orders keys, with the identity fields first.
     fn ordered<'v>(
         &mut self,
         map: &'v Map<String, Value>,
@@ -195,7 +183,7 @@ impl Hand<'_> {
         entries
     }
 
-    /// Writes a value behind its key, with the end of its line.
+    /// Writes a value after its key and ends the line.
     fn value(&mut self, value: &Value, column: usize) {
         match value {
             Value::Object(map) if !map.is_empty() => {
@@ -331,7 +319,7 @@ impl Hand<'_> {
         self.put(&text);
     }
 
-    /// Returns a value as a part of a line.
+    /// Returns a value in flow style.
     fn part(&mut self, value: &Value) -> String {
         match value {
             Value::Object(_) | Value::Array(_) => {
@@ -397,7 +385,7 @@ pub fn step_to(item: &Value, items: &[Value]) -> Step {
     Step::Item(item.clone())
 }
 
-/// Says whether a text may stand without quotes, whoever reads it.
+/// Whether every parser reads the unquoted text as a string.
 pub fn is_plain(text: &str, in_flow: bool) -> bool {
     const WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
     let inner =
@@ -409,12 +397,12 @@ pub fn is_plain(text: &str, in_flow: bool) -> bool {
         && !WORDS.contains(&text.to_ascii_lowercase().as_str())
 }
 
-/// Says whether a text can be folded at its blanks.
+/// Whether a text can be folded at its blanks.
 fn is_foldable(text: &str) -> bool {
     is_plain(text, false) && text.contains(' ') && !text.contains("  ") && !text.contains(':')
 }
 
-/// Says whether a text is written as a block.
+/// Whether a text is written as a block.
 pub fn is_block(text: &str) -> bool {
     let printable = |c: char| c == '\n' || (' '..='~').contains(&c);
     text.trim_end_matches('\n').contains('\n')

@@ -1,4 +1,4 @@
-//! Keys for the rows about secrets, and what they seal and open without the planner.
+//! Test keys, and encryption and decryption without the planner.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -14,17 +14,17 @@ use sops::{
 use super::case::Keys;
 use crate::rng::Rng;
 
-/// The time that everything is sealed at.
+/// The timestamp of every encrypted file.
 pub(super) const NOW: Millis = 1_800_000_000_000;
 
 static KEY: OnceLock<NewIdentity> = OnceLock::new();
 
-/// The one key, made when it is first needed. No byte that a row compares depends on it.
+/// The lazily generated key. No expected result depends on its value.
 fn key() -> &'static NewIdentity {
     KEY.get_or_init(NewIdentity::generate)
 }
 
-/// Returns what a target is set up with.
+/// Returns the encryption settings of a target.
 pub fn encryption(keys: Keys) -> Option<Encryption> {
     let identities = match keys {
         Keys::None => return None,
@@ -38,12 +38,11 @@ pub fn encryption(keys: Keys) -> Option<Encryption> {
     })
 }
 
-/// Returns the private key, ready to open what is sealed.
 pub fn identities() -> Identities {
     key().identities()
 }
 
-/// Returns the private key as it stands in a file.
+/// Returns the private key in the format of an age key file.
 pub fn entry() -> String {
     key().entry().expose().to_string()
 }
@@ -62,7 +61,7 @@ pub(super) fn random(seed: u64) -> impl RandomSource {
     }
 }
 
-/// Lays sealed documents out as the product does; what they say is proved by opening them.
+/// The product's layout for new encrypted documents.
 struct Canonical;
 
 impl Layout for Canonical {
@@ -75,7 +74,7 @@ impl Layout for Canonical {
     }
 }
 
-/// Seals an object as a document that stands in a folder already.
+/// Encrypts an object for the initial folder of a case.
 pub(super) fn encrypt(id: &ResourceId, value: &Value, fingerprint: bool, seed: u64) -> String {
     let key_of_operator = fingerprint.then(fingerprint_key).flatten();
     let mut random = random(seed);
@@ -94,14 +93,13 @@ pub(super) fn encrypt(id: &ResourceId, value: &Value, fingerprint: bool, seed: u
     String::from_utf8(bytes).expect("a sealed document is text")
 }
 
-/// Opens a document; `None` where it is no sealed one or the key does not open it.
+/// Decrypts a document; `None` if it is not encrypted for the test key.
 pub(super) fn open(text: &str) -> Option<Value> {
     let document = EncryptedDocument::read(text).ok()?;
     let open = document.open(&key().identities()).ok()?;
     Some(Value::Object(open.plaintext().expose().clone()))
 }
 
-/// Returns the recipient, as a rule names it.
 pub(super) fn recipient() -> String {
     key().recipient().as_str().to_owned()
 }

@@ -1,11 +1,7 @@
-//! The behaviour of plain folders, rule by rule: folders that people keep, what happens to their objects, and what
-//! must come of it.
+//! Generated planner tests for plain folders.
 //!
-//! A [`Row`] stands for one rule or some. Where an edit can exercise it, cases are drawn from a seed: [`hand`]
-//! writes the documents in many styles, [`objects`] and [`tweak`] are the objects and what happens to them, and
-//! [`case`] puts them together and says what each document must become. The judge then has them planned and
-//! compares bytes, lines, remarks and what other readers read. Where no edit can, one case and its twin are
-//! checked. The rows themselves are in one file per topic. [`table`] runs and counts.
+//! Each topic module lists its [`Rule`]s. A [`case`] consists of random [`objects`], written by [`yaml_writer`] and
+//! changed by a [`tweak`]. [`verify`] checks it, and [`table`] runs the rules and reports the results.
 
 mod deleting;
 mod editing;
@@ -41,7 +37,6 @@ pub use style::rows as style;
 pub use templates::rows as templates;
 pub use tokens::rows as tokens;
 
-/// Returns every row.
 pub fn all() -> Vec<Row> {
     let sections = [
         editing(),
@@ -62,17 +57,16 @@ pub fn all() -> Vec<Row> {
 /// One rule of the planner, and how it is checked.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
-    /// The rules that it stands for.
+    /// The label in reports. It also seeds the rule's cases.
     pub rules: &'static str,
-    /// What they promise, in a few words.
     pub what: &'static str,
     /// Whether the edit must succeed, so that an unexpected refusal fails the test.
     pub promised: bool,
-    /// How it is proved.
+    /// Generates a case; `None` means that the attempt is discarded.
     pub proof: Proof,
 }
 
-/// How a row is proved.
+/// How a rule is proved.
 #[derive(Debug, Clone, Copy)]
 pub enum Proof {
     /// By many cases; a draw that gives none is repeated.
@@ -82,7 +76,7 @@ pub enum Proof {
 }
 
 impl Row {
-    /// A row whose edits must succeed.
+    /// A rule whose edits must succeed.
     pub const fn promised(
         rules: &'static str,
         what: &'static str,
@@ -96,7 +90,7 @@ impl Row {
         }
     }
 
-    /// A row in which the planner may refuse what it cannot do.
+    /// A rule in which the planner may refuse what it cannot do.
     pub const fn allowed(
         rules: &'static str,
         what: &'static str,
@@ -110,7 +104,7 @@ impl Row {
         }
     }
 
-    /// A row that no edit can exercise.
+    /// A rule that no edit can exercise.
     pub const fn twins(
         rules: &'static str,
         what: &'static str,

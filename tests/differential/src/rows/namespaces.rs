@@ -10,7 +10,6 @@ use super::placing::built_in;
 use super::tweak::some;
 use crate::rng::Rng;
 
-/// The rows about namespaces in documents.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -155,8 +154,8 @@ fn ns_3_alone(rng: &mut Rng) -> Option<Case> {
     Some(draft.finish())
 }
 
-/// A document without a namespace belongs to nobody where nothing says whose it is; an object of that name is
-/// refused, because a second document would duplicate it.
+/// A document without a namespace matches no object. An object of that name is refused, because a second document would
+/// duplicate it.
 fn ns_4(rng: &mut Rng) -> Option<Case> {
     let mut draft = Draft::new(rng);
     draft.policy.serialize_namespace = draft.rng.one(&[None, Some(true)]);
@@ -178,7 +177,7 @@ fn ns_6(rng: &mut Rng) -> Option<Case> {
     let mut other = object(kind, &name, draft.rng);
     let is_one = draft.rng.once_in(2);
     if is_one {
-        // The twin: of one namespace both land.
+        // With a single namespace both objects are accepted.
         let at = draft.put_anywhere(bare(&other));
         let wanted_other = some(&other, draft.rng)?;
         draft.happens(&wanted_other);

@@ -1,4 +1,4 @@
-//! Objects that people keep in Git, and what a cluster makes of them.
+//! Random manifests and their live objects.
 
 use std::sync::Arc;
 
@@ -13,34 +13,22 @@ use crate::rng::Rng;
 /// The namespace that most objects are in.
 pub const TEAM: &str = "team-a";
 
-/// A kind of object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// Text by key.
     ConfigMap,
-    /// What is encrypted.
     Secret,
-    /// Custom, and encrypted because the operator was told so.
+    /// A custom kind that is configured as sensitive.
     TenantSecret,
-    /// Ports.
     Service,
-    /// Fields at the top level.
     ServiceAccount,
-    /// Containers.
     Deployment,
-    /// Containers and a count.
     StatefulSet,
-    /// Containers without a count.
     DaemonSet,
-    /// Containers and a count, from before there were Deployments.
     ReplicationController,
     /// Custom, with containers and a count.
     Rollout,
-    /// Containers further down.
     CronJob,
-    /// Lists in lists.
     Ingress,
-    /// Without a namespace.
     ClusterRole,
     /// Custom, of any shape.
     Widget,
@@ -68,7 +56,7 @@ impl Kind {
         Self::Zone,
     ];
 
-    /// The kinds that are written as they are, in a namespace.
+    /// The namespaced kinds that are not sensitive.
     pub const PLAIN: [Self; 7] = [
         Self::ConfigMap,
         Self::Service,
@@ -79,7 +67,7 @@ impl Kind {
         Self::Widget,
     ];
 
-    /// Draws a kind that is written as it is, in a namespace or without.
+    /// Picks a kind that is not sensitive.
     pub fn draw(rng: &mut Rng) -> Self {
         if rng.once_in(6) {
             rng.one(&[Self::ClusterRole, Self::Zone])
@@ -121,7 +109,6 @@ impl Kind {
         }
     }
 
-    /// Says whether its objects live in namespaces.
     pub fn is_namespaced(self) -> bool {
         !matches!(self, Self::ClusterRole | Self::Zone)
     }
@@ -360,7 +347,7 @@ pub fn base64(rng: &mut Rng) -> String {
     (0..24).map(|_| char::from(rng.one(DIGITS))).collect()
 }
 
-/// Makes the live object: what the cluster adds to what a person wrote.
+/// Makes a live object with server metadata and, usually, defaults.
 pub fn live(value: &Value, rng: &mut Rng) -> Arc<DesiredObject> {
     let mut value = value.clone();
     if !rng.once_in(3) {
@@ -372,7 +359,7 @@ pub fn live(value: &Value, rng: &mut Rng) -> Arc<DesiredObject> {
     kept(&value, rng)
 }
 
-/// Fills in what a server does where a person wrote nothing.
+/// Adds the API server's defaults.
 pub fn filled(value: &Value) -> Value {
     let mut value = value.clone();
     let kind = Kind::of(&value);
@@ -380,7 +367,7 @@ pub fn filled(value: &Value) -> Value {
     value
 }
 
-/// Makes the live object of exactly this, with nothing but what a server keeps for itself.
+/// Makes a live object with server metadata but no defaults.
 pub fn kept(value: &Value, rng: &mut Rng) -> Arc<DesiredObject> {
     let kind = Kind::of(value);
     let mut value = value.clone();

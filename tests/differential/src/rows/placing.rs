@@ -13,7 +13,6 @@ use super::objects::{Kind, id_of, object, word};
 use super::tweak::{Tweak, some};
 use crate::rng::Rng;
 
-/// The rows about placement.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -63,7 +62,7 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-/// Draws an object that has no document, and says that it is live.
+/// Upserts a random object that has no document.
 pub(super) fn newcomer(draft: &mut Draft<'_>, kind: Kind) -> Value {
     let value = draft.object(kind);
     draft.arrives(&value)
@@ -291,7 +290,7 @@ fn pl_19(rng: &mut Rng) -> Option<Case> {
         }
     }
     draft.refuses(&value, RefusalCode::InvalidPath);
-    // The others of the batch land.
+    // The other objects of the batch are written.
     let other = draft.object(Kind::ConfigMap);
     if kind != Kind::ConfigMap {
         let other = draft.arrives(&other);

@@ -1,4 +1,4 @@
-//! What was decided is done again on a newer tip, and what comes with a first write.
+//! Replays on a newer commit, and bootstrap files.
 
 use manifests::plan::{DecidedActions, Mode, PruneMode};
 use manifests::{Folder, Intent};
@@ -13,7 +13,6 @@ use super::placing::built_in;
 use super::tweak::some;
 use crate::rng::Rng;
 
-/// The rows about replays and first writes.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -46,7 +45,7 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-/// Plans a case that is only the past of another, and returns what was decided.
+/// Plans a case and returns the decided actions.
 fn decided(case: &Case) -> Option<DecidedActions> {
     let mut folder = Folder::new(case.policy.folder.clone());
     let tree = case.before.tree();
@@ -70,7 +69,7 @@ struct Past {
     decided: DecidedActions,
 }
 
-/// Something is edited, something goes, something is seen and is as it was.
+/// Plans a batch with one edited, one removed and one unchanged object.
 fn past(rng: &mut Rng, is_swept: bool, is_saved: bool) -> Option<Past> {
     let mut draft = Draft::new(rng);
     draft.policy.prune = PruneMode::Always;
@@ -128,7 +127,7 @@ fn rp_1(rng: &mut Rng) -> Option<Case> {
     Some(draft.finish())
 }
 
-/// Others changed meanwhile what the write left as it was.
+/// Another commit changed the object that the batch left unchanged.
 fn rp_1_nothing(rng: &mut Rng) -> Option<Case> {
     let past = past(rng, false, false)?;
     let theirs = some(&past.same, rng)?;
@@ -147,7 +146,7 @@ fn rp_2(rng: &mut Rng) -> Option<Case> {
         .rng
         .one(&[PruneMode::Always, PruneMode::OnEvent, PruneMode::Never]);
     let file = draft.path();
-    // The new one of others is of the swept type, and stays.
+    // Documents that another commit added are not swept.
     draft.bystanders(&file, 2);
     let out = draft.put(&file, past.gone.clone());
     let at = draft.put_anywhere(past.edited);

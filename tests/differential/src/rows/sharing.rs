@@ -11,7 +11,6 @@ use super::placing::built_in;
 use super::tweak::{Tweak, some};
 use crate::rng::Rng;
 
-/// The rows about files of several documents.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -66,7 +65,7 @@ fn md_2(rng: &mut Rng) -> Option<Case> {
         draft.refuses_folder();
         return Some(draft.finish());
     }
-    // The twin: the same file without the gap.
+    // A file of manifests only is accepted.
     let at = draft.put(&file, value);
     draft.bystanders(&file, 1);
     draft.edit(&at, wanted);
@@ -94,7 +93,7 @@ fn md_3(rng: &mut Rng) -> Option<Case> {
         }
     }
     if draft.rng.once_in(2) {
-        // A file whose last document is open text takes no further document, so this one is not left open.
+        // A file that ends in an unterminated block scalar cannot be appended to.
         draft.framing(&file).open = false;
         draft.framing(&file).closed = false;
         let new = draft.object(Kind::ConfigMap);

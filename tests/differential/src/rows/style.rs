@@ -1,4 +1,4 @@
-//! What a person wrote stays as it was written.
+//! Edits preserve YAML style.
 
 use serde_json::{Value, json};
 
@@ -11,7 +11,6 @@ use super::tweak::{Tweak, some};
 use crate::change::AWKWARD;
 use crate::rng::Rng;
 
-/// The rows about style. Every case of every row also checks that nothing is left to do afterwards.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised("ST-1", "remarks stay, and stay in their place", st_1),
@@ -192,7 +191,7 @@ fn st_9(rng: &mut Rng) -> Option<Case> {
     Some(draft.finish())
 }
 
-/// A document with anchors, aliases and a merge, and what it says.
+/// A document with anchors, aliases and a merge key.
 fn anchored(name: &str, rng: &mut Rng) -> Sheet {
     let [image, level, extra, app, note] = [(); 5].map(|()| word(rng));
     let text = format!(

@@ -1,4 +1,4 @@
-//! Runs rows and counts what comes of them.
+//! Runs rules and tabulates the results.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,16 +11,14 @@ use super::{Proof, Row};
 use crate::oracle::Oracle;
 use crate::rng::Rng;
 
-/// How many cases of each row are drawn, and from what.
+/// The seed and the number of cases per rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Effort {
-    /// Where the choices come from.
     pub seed: u64,
-    /// So many cases for each row that cases can exercise.
     pub cases: usize,
 }
 
-/// What came of some rows.
+/// Results per rule.
 #[derive(Debug)]
 pub struct Table {
     effort: Effort,
@@ -38,16 +36,13 @@ struct Line {
 }
 
 impl Effort {
-    /// Returns the choices of one draw of a row; draws count from 1.
+    /// Returns the generator for one attempt of a rule. Attempts count from 1.
     pub fn rng(self, rules: &str, draw: u64) -> Rng {
         let base = Rng::of(rules.as_bytes()).number() ^ self.seed;
         Rng::new(base.wrapping_add(draw << 32))
     }
 
-    /// Reads the effort from the environment: `ROWS_SEED` and `ROWS_CASES`.
-    ///
-    /// # Errors
-    /// Returns which of them is no number.
+    /// Reads `PLANNER_SEED` and `PLANNER_CASES`.
     pub fn from_environment() -> Result<Self> {
         let number = |name: &str, default: u64| match std::env::var(name) {
             Ok(text) => text.parse().with_context(|| format!("{name} is no number")),
@@ -60,10 +55,7 @@ impl Effort {
     }
 }
 
-/// Runs rows.
-///
-/// # Errors
-/// Returns that another reader failed; whatever is wrong with a row is in the table.
+/// Fails if the oracle fails or a rule generates no cases. Failed cases are recorded in the table.
 pub fn run(rows: &[Row], effort: Effort) -> Result<Table> {
     let mut oracle = Oracle::start()?;
     let lines = rows
@@ -92,7 +84,7 @@ fn line(row: Row, effort: Effort, oracle: &mut Oracle) -> Result<Line> {
     Ok(line)
 }
 
-/// A case that was looked at, and what is still to be asked of it.
+/// A planned case that awaits the oracle.
 struct Asked {
     case: Case,
     questions: Vec<Question>,
@@ -155,7 +147,7 @@ impl Line {
     }
 }
 
-/// Tells a case that went wrong.
+/// Formats a failed case.
 fn story(case: &Case, problem: &str) -> String {
     let (number, intents) = (case.number, &case.intents);
     let mut story = format!("case {number}: {problem}\nintents {intents:?}\n");
@@ -168,10 +160,7 @@ fn story(case: &Case, problem: &str) -> String {
 }
 
 impl Table {
-    /// Fails when anything is wrong, and tells the first of each row.
-    ///
-    /// # Panics
-    /// When anything is wrong.
+    /// Panics with the first failure of each rule.
     pub fn assert_nothing_wrong(&self) {
         let wrong = self.lines.iter().filter(|line| !line.wrong.is_empty());
         let told: Vec<String> = wrong

@@ -1,4 +1,4 @@
-//! What placement templates give, and which are refused.
+//! Paths rendered by placement templates.
 
 use manifests::Placement;
 use manifests::placement::Template;
@@ -11,7 +11,6 @@ use super::objects::{Kind, TEAM, object, word};
 use super::placing::{key_of, newcomer};
 use crate::rng::Rng;
 
-/// The rows about templates.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised("PL-7 PL-9", "templates of every variable", pl_7),

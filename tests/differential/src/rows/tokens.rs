@@ -1,4 +1,4 @@
-//! What an applier fills in.
+//! Substitution tokens.
 
 use model::RefusalCode;
 use serde_json::{Value, json};
@@ -9,7 +9,6 @@ use super::objects::{Kind, word};
 use super::tweak::Tweak;
 use crate::rng::Rng;
 
-/// The rows about substitution tokens.
 pub fn rows() -> Vec<Row> {
     vec![
         Row::promised(
@@ -25,7 +24,7 @@ pub fn rows() -> Vec<Row> {
     ]
 }
 
-/// Returns a token as somebody writes it.
+/// Returns a string with a random token.
 fn token(rng: &mut Rng) -> String {
     let name = rng.one(&["DOMAIN", "cluster_name", "REPLICAS:=3", "x"]);
     match rng.below(3) {
@@ -35,7 +34,7 @@ fn token(rng: &mut Rng) -> String {
     }
 }
 
-/// Puts a text to a place of an object where some text stands.
+/// Sets a string field that depends on the kind.
 fn put(value: &mut Value, text: Value, rng: &mut Rng) -> Option<()> {
     let at = match value["kind"].as_str()? {
         "ConfigMap" => "/data/key-0",

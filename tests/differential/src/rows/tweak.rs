@@ -1,4 +1,4 @@
-//! What people and tools change in a cluster: `kubectl set image`, `scale`, `label`, `annotate`, `edit`, `patch`.
+//! Typical live changes: `kubectl set image`, `scale`, `label`, `annotate`, `edit` and `patch`.
 
 use serde_json::{Map, Value, json};
 
@@ -9,31 +9,19 @@ use crate::rng::Rng;
 /// A change of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tweak {
-    /// Gives a container another image.
     Image,
-    /// Gives a workload another count.
     Replicas,
-    /// Sets a label that is there or not.
     Label,
-    /// Takes a label out.
     Unlabel,
-    /// Sets an annotation, also the first one.
     Annotate,
-    /// Takes an annotation out.
     Unannotate,
-    /// Changes the value of a key of `data`.
     DataValue,
-    /// Adds a key to `data`.
     DataAdd,
-    /// Takes a key out of `data`.
     DataRemove,
-    /// Sets a variable of a container.
     Variable,
-    /// Adds a variable to a container.
     VariableAdd,
-    /// Takes a variable out of a container.
     VariableRemove,
-    /// Adds a container, a port, a rule, a pull secret: an item of the list that matters.
+    /// Adds an item to the kind's main list: a container, port, rule or pull secret.
     ItemAdd,
     /// Takes such an item out.
     ItemRemove,
@@ -41,9 +29,9 @@ pub enum Tweak {
     ItemField,
     /// Puts such items into another order.
     ItemOrder,
-    /// Changes a scalar of the kind's own.
+    /// Changes a kind-specific scalar.
     Scalar,
-    /// Adds a field to the kind's own.
+    /// Adds a field to `spec`.
     Field,
     /// Changes anything in a custom object.
     Anything,
@@ -73,7 +61,7 @@ impl Tweak {
         Self::Anything,
     ];
 
-    /// Changes an object; `None` where it has no place for the change, or where it comes out as it was.
+    /// Returns `None` if the change does not apply to the object or has no effect.
     pub fn apply(self, value: &Value, rng: &mut Rng) -> Option<Value> {
         let mut changed = value.clone();
         self.change(&mut changed, rng)?;
@@ -274,8 +262,7 @@ fn change_scalar(value: &mut Value, rng: &mut Rng) -> Option<()> {
     Some(())
 }
 
-/// Changes a custom object at any place. What means nothing to a server, such as null or an empty list, is no
-/// change that somebody can make.
+/// Changes any part of a custom object's spec. Results with nulls or empty collections are discarded.
 fn change_anything(value: &mut Value, rng: &mut Rng) -> Option<()> {
     if !matches!(value["kind"].as_str()?, "Widget" | "Zone") {
         return None;

@@ -1,8 +1,8 @@
-//! Templates by chance: most of them make sense, and some are broken on purpose.
+//! Random templates. Most are valid and some are corrupted on purpose.
 
 use crate::rng::Rng;
 
-/// What templates are made of, for those that are put together without sense.
+/// Template tokens, for corruption and fuzzing.
 pub const PIECES: [&str; 64] = [
     "{{",
     "}}",
@@ -70,12 +70,12 @@ pub const PIECES: [&str; 64] = [
     "é",
 ];
 
-/// What a generator knows of where it is.
+/// The template scope at the position being generated.
 #[derive(Clone)]
 struct Scope {
-    /// What the dot is.
+    /// The type of `.`.
     dot: Kind,
-    /// Variables that stand for a resource, a text, or a number.
+    /// Declared variables and their types.
     variables: Vec<(String, Kind)>,
     depth: usize,
 }
@@ -105,7 +105,7 @@ pub fn source(rng: &mut Rng) -> String {
     source
 }
 
-/// Puts something where it does not belong, or takes something out.
+/// Inserts a random token or removes a character.
 fn break_it(rng: &mut Rng, source: &mut String) {
     let places: Vec<usize> = source.char_indices().map(|(at, _)| at).collect();
     let Some(at) = rng.pick(&places).copied() else {
@@ -258,7 +258,7 @@ fn kind(rng: &mut Rng) -> Kind {
     ])
 }
 
-/// Makes an operand: what can stand as an argument.
+/// Makes a function argument.
 fn operand(rng: &mut Rng, scope: &Scope, kind: Kind) -> String {
     let value = value(rng, scope, kind);
     if value.contains([' ', '|']) && !value.starts_with(['"', '`']) {

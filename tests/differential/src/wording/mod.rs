@@ -1,7 +1,4 @@
-//! Commits and templates made by chance, and Go's opinion of what the templates print.
-//!
-//! [`commit`] makes a commit as a branch writer words it and as Go is told of it; [`generate::source`] makes a
-//! template of a commit; [`oracle`] is the library that the language comes from.
+//! Random commits and commit message templates, with Go's `text/template` as the [`oracle`].
 
 mod generate;
 pub mod oracle;
@@ -21,7 +18,7 @@ use writer_state::commit_message::{LiveCommit, Message, MessageTemplates, Source
 use crate::rng::Rng;
 pub use generate::{PIECES, source};
 
-/// A commit that can be worded.
+/// A commit, as input for our templates and for Go's.
 #[derive(Debug, Clone)]
 pub struct Commit {
     author: Author,
@@ -29,7 +26,7 @@ pub struct Commit {
     told: CommitContext,
 }
 
-/// The commit as Go is told of it.
+/// The template data for Go.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct CommitContext {
@@ -59,10 +56,7 @@ struct Resource {
 }
 
 impl Commit {
-    /// Words the commit by a template; the error is why the template is refused, in general or on this commit.
-    ///
-    /// # Errors
-    /// Returns what the template does that is not supported or not possible.
+    /// Renders the commit message. Fails if the template is invalid or fails on this commit.
     pub fn word(&self, template: &str) -> Result<String, String> {
         let sources = Sources {
             live: Some(template.to_owned()),

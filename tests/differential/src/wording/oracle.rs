@@ -25,18 +25,12 @@ struct Line {
 }
 
 impl Oracle {
-    /// Builds the oracle where it is missing, and starts it.
-    ///
-    /// # Errors
-    /// Returns what is missing to build or start it.
+    /// Builds the oracle if it is missing, and starts it.
     pub fn start() -> Result<Self> {
         Program::start(Tool::TemplateOracle, &[]).map(Self)
     }
 
-    /// Asks what each template prints of its commit; the error is why it prints nothing.
-    ///
-    /// # Errors
-    /// Returns that the oracle died or does not make sense.
+    /// Renders each template with its commit.
     pub fn word(&mut self, asked: &[(String, Commit)]) -> Result<Vec<Result<String, String>>> {
         let questions: Vec<_> = asked
             .iter()

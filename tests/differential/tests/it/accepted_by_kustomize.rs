@@ -1,4 +1,4 @@
-//! What kustomize builds is accepted and rendered alike, unless the manual lists the feature.
+//! Folders that kustomize builds are accepted and rendered identically, unless the manual lists an exception.
 #![allow(
     clippy::print_stdout,
     reason = "a test prints what it counted, and the seed"
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 const MANUAL: &str = include_str!("../../../../docs/guides/kustomize.md");
 
-/// A part of each refusal of what kustomize builds, and the words with which the manual lists it.
+/// For each exception: a substring of our refusal, and the phrase in the manual.
 const LISTED: &[(&str, &str)] = &[
     ("is not a Kubernetes object", "a document that is no object"),
     (

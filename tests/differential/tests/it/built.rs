@@ -1,4 +1,4 @@
-//! Every row for folders that kustomize builds: built to what is live, or refused and unchanged.
+//! Generated cases for kustomize folders: the result builds to the live objects, or the edit is refused.
 #![allow(
     clippy::print_stdout,
     reason = "a test prints the table that it counted"

@@ -1,4 +1,4 @@
-//! Whole trees of manifests: nothing changes where nothing is wanted, and every edit is right or refused.
+//! Random edits of many YAML files, checked with the parser that Kubernetes uses.
 #![allow(
     clippy::unwrap_used,
     clippy::print_stdout,
@@ -101,7 +101,7 @@ fn plain_scalars_mean_what_they_mean_to_kubernetes() {
     report("scalars", &texts, Effort::Some(0));
 }
 
-/// Makes a scalar of the characters that numbers, dates and truth values are made of.
+/// Makes a scalar of the characters that numbers, dates and booleans are made of.
 fn plain_scalar(rng: &mut Rng) -> String {
     const WORDS: [&str; 24] = [
         "0", "1", "7", "9", "00", "12", "400", "e", "E+", "e-", ".", "-", "+", "_", ":", "0x",

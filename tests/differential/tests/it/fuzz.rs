@@ -1,7 +1,5 @@
-//! Noise: no panic, no endless loop, no wrong edit.
-//!
-//! `FUZZ_SECONDS` is how long each target is fed, and `FUZZ_SEED` decides with what. An input that fails is
-//! printed, and kept below `data/regressions` so that it is tried in every later run.
+//! Fuzz tests for panics, hangs and wrong edits. `FUZZ_SECONDS` sets the time per target and `FUZZ_SEED` the seed. A
+//! failing input is saved in `data/regressions` and retried by every later run.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,

@@ -1,4 +1,4 @@
-//! Our renderer says what kustomize's own library says.
+//! Differential tests of our renderer against kustomize's library.
 #![allow(
     clippy::print_stdout,
     reason = "a test prints what it counted, and the seed"
@@ -22,13 +22,13 @@ use manifests::kustomize::generator::{GeneratorOptions, generate};
 use manifests::kustomize::node::{Content, Node, Supplier};
 use serde_json::Value;
 
-/// Patches that kustomize merges into something that nobody means.
+/// Reasons for refusing patches that kustomize merges into an unintended result.
 const PATCHES_REFUSED: [&str; 3] = [
     "kustomize does not support the directive",
     "lacks the merge key `",
     "clears the annotations",
 ];
-/// Inputs of generators that kustomize reads into what no API server takes, or that it may lose.
+/// Reasons for refusing generator inputs that kustomize corrupts or that the API server would reject.
 const GENERATORS_REFUSED: [&str; 3] = [
     "cannot be a key of a ConfigMap",
     "begins with a tab",
@@ -111,7 +111,7 @@ fn made_up_repositories_build_to_the_same() -> Result<()> {
     let roots = repositories.iter().map(|files| (files, ROOT));
     let older = Oracle::start(Version::Older)?.build(roots)?;
     for ((files, ours), older) in repositories.iter().zip(answers).zip(older) {
-        // What we build, the older kustomize builds to the same.
+        // The older kustomize gives the same objects for every folder that we render.
         let is_same = match (&ours, &older) {
             (Ok(ours), Ok(older)) => are_equal(ours, older),
             // It crashes on a patch that follows a delete in one file.
@@ -356,7 +356,7 @@ fn an_object_of_a_made_up_folder_leaves_it_and_comes_back() -> Result<()> {
         let others: Vec<Value> = others.iter().map(|it| it.node.to_value()).collect();
         match ours::objects(&outcome.without, ROOT) {
             Ok(without) if are_equal(&others, &without) => played.push((removal, outcome)),
-            // What refers to the object is written otherwise without it.
+            // The removal changes references in other objects.
             Ok(_) => moved += 1,
             Err(error) => bail!("{error}\n{}", archive::text(&outcome.without)),
         }
@@ -371,7 +371,7 @@ fn an_object_of_a_made_up_folder_leaves_it_and_comes_back() -> Result<()> {
     Ok(())
 }
 
-/// Lets kustomize's library build folders before, without an object and with it again.
+/// Checks with kustomize's library the builds before removal, after removal and after restoring.
 fn assert_removed(version: Version, played: &[(Removal, Outcome)]) -> Result<()> {
     let mut oracle = Oracle::start(version)?;
     let mut build = |files: &dyn Fn(&(Removal, Outcome)) -> Files| -> Result<Vec<Vec<Value>>> {
@@ -416,7 +416,7 @@ struct Change {
     mutation: Mutation,
 }
 
-/// Lets kustomize's library build before and after each change, and compares what differs with what is supplied.
+/// Asserts that each mutation changes exactly the values that we attribute to the mutated input.
 fn assert_exact(changes: &[Change]) -> Result<()> {
     let mut oracle = Oracle::start(Version::Followed)?;
     let before = oracle.build(changes.iter().map(|it| (&it.before, it.folder.as_str())))?;
@@ -514,7 +514,7 @@ fn a_value_that_is_written_into_an_input_is_what_kustomize_reads() -> Result<()>
     Ok(())
 }
 
-/// Writes a value into the input that supplied another one, where it can say it.
+/// Writes a value into its supplier; returns false if the input cannot represent it.
 fn rewrite(case: &mut Generated, supplier: &Supplier, value: &str) -> Result<bool> {
     match supplier {
         Supplier::Literal(site) => {
@@ -531,7 +531,7 @@ fn rewrite(case: &mut Generated, supplier: &Supplier, value: &str) -> Result<boo
     }
 }
 
-/// Holds what we make of folders against what the library makes of them, and returns ours.
+/// Compares our renders with the library's, and returns ours.
 fn compare(
     what: &str,
     folders: &[Files],

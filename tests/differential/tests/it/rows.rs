@@ -1,4 +1,4 @@
-//! Every row for plain folders: right or refused by name, and never refused if the edit must succeed.
+//! Generated cases for plain folders: each edit gives the expected files or the expected refusal.
 #![allow(
     clippy::print_stdout,
     reason = "a test prints the table that it counted"

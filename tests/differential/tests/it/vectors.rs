@@ -1,4 +1,4 @@
-//! The edit vectors, to the byte.
+//! YAML edit vectors with exact expected output.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use differential::vectors;

@@ -1,4 +1,4 @@
-//! A template of a commit message prints what Go prints, or nothing.
+//! Differential test of commit message templates against Go's `text/template`.
 #![allow(
     clippy::print_stdout,
     reason = "a test prints what it counted, and the seed"
@@ -10,7 +10,7 @@ use differential::wording::oracle::Oracle;
 use differential::wording::{commit, source};
 
 const SEED: u64 = 20_261_130;
-/// How many templates are asked about; `WORDING_CASES` asks for more.
+/// The default for `TEMPLATE_CASES`.
 const CASES: usize = 4_000;
 
 fn number<T: std::str::FromStr>(variable: &str, otherwise: T) -> T {
@@ -36,7 +36,7 @@ fn a_template_prints_what_go_prints_or_is_refused() -> Result<()> {
         for ((source, commit), theirs) in asked.iter().zip(oracle.word(&asked)?) {
             match (commit.word(source), theirs) {
                 (Ok(ours), Ok(theirs)) if ours == theirs => equal += 1,
-                // A commit needs words.
+                // We reject a blank commit message.
                 (Err(_), Ok(theirs)) if theirs.trim().is_empty() => blank += 1,
                 (Err(_), Ok(_)) => refused += 1,
                 (Err(_), Err(_)) => both_fail += 1,
@@ -51,7 +51,7 @@ fn a_template_prints_what_go_prints_or_is_refused() -> Result<()> {
     println!(
         "seed {seed}: {equal} equal, {blank} blank, {refused} refused, {both_fail} fail here and there"
     );
-    // Templates that Go takes and we refuse are the exception, or the comparison would say little.
+    // The comparison is only meaningful if we accept most templates that Go accepts.
     assert!(
         equal > 5 * refused && equal * 3 > cases,
         "{equal}, {refused}"

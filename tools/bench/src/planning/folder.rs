@@ -1,4 +1,4 @@
-//! A folder as people have it: a file for each object, with comments.
+//! A generated folder with one commented file per object.
 
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ fn text(index: usize) -> String {
     )
 }
 
-/// Returns the object of a document. Round 0 is what the document says.
+/// Returns the live object of a document. In round 0 it equals the document.
 pub(crate) fn config_map(index: usize, round: usize) -> Result<Arc<DesiredObject>> {
     let value = json!({
         "apiVersion": "v1", "kind": "ConfigMap",

@@ -1,5 +1,4 @@
-//! What planning costs in folders that kustomize builds: one overlay over a base of growing size, and a repository of
-//! many overlays of which one changes.
+//! Planning cost in kustomize folders: one overlay over a growing base, and many overlays of which one changes.
 
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -20,7 +19,7 @@ const LONGEST_BUILD: Duration = Duration::from_secs(30);
 /// How many objects each of many overlays has.
 const FEW: usize = 5;
 
-/// Overlays over bases of their own.
+/// Overlays over one base.
 struct Repository {
     files: FilesInMemory,
     objects: usize,

@@ -73,7 +73,7 @@ fn large_file(documents: usize) -> Result<()> {
     Ok(())
 }
 
-/// Shows which share of the edits that people may make in folders built with kustomize lands, construct by construct.
+/// Prints the share of generated edits in kustomize folders that is accepted, per rule.
 fn accepted() -> Result<()> {
     let effort = Effort { seed: 1, cases: 40 };
     println!("\nedits in folders that kustomize builds, judged by its own library");

@@ -214,7 +214,7 @@ fn what_a_line_cannot_say_is_not_written() {
     assert_eq!(literal_with_value("A=1", "next line\u{85}"), None);
     assert_eq!(content_with_value("\tcolumn\n"), None);
     assert_eq!(content_with_value("\tcolumn"), Some(b"\tcolumn".to_vec()));
-    // The mark would move to the line that comes first.
+    // The second line's byte order mark would become the file's.
     assert_eq!(env_without("A=1\n\u{feff}B=2\n".as_bytes(), 0), None);
 }
 
@@ -245,7 +245,7 @@ fn a_new_line_ends_as_the_others_do() {
     }
 }
 
-/// Text with whatever the parsers look at.
+/// Strings of characters that are special to the parsers.
 fn awkward() -> impl Strategy<Value = String> {
     let piece = prop::sample::select(vec![
         "a", "B", "=", "'", "\"", "#", " ", "\t", "\n", "\r", "\u{feff}", "\0", "\u{a0}", "é",

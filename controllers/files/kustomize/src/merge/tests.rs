@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::node::FileId;
 
-/// No file: everything is written as if it were plain.
+/// Source text in which every scalar is unquoted.
 struct NoTexts;
 
 impl Texts for NoTexts {
@@ -14,7 +14,7 @@ impl Texts for NoTexts {
     }
 }
 
-/// A document and a patch, in each of which every value is spelled alike.
+/// Source text with one spelling for all values of the document, and one for those of the patch.
 struct Spelled {
     document: &'static str,
     patch: &'static str,
@@ -59,7 +59,7 @@ fn site(file: u32) -> Site {
 const DEPLOYMENT: (&str, &str) = ("apps/v1", "Deployment");
 const WIDGET: (&str, &str) = ("example.com/v1", "Widget");
 
-/// Merges two objects of a kind that have these fields beside what every object has.
+/// Merges two objects after adding `apiVersion`, `kind` and a name to each.
 fn merged(
     (api_version, kind): (&str, &str),
     base: Value,

@@ -1,4 +1,4 @@
-//! What is refused, by which name, and who can lift it.
+//! Unsupported and invalid kustomization fields.
 
 use model::Actor;
 
@@ -22,7 +22,7 @@ fn every_field_that_is_not_modelled_is_refused_by_its_own_name() {
         assert_eq!(issues[0].actor, Actor::Nobody, "{field}");
         let refusal = issues[0].refusal();
         assert!(refusal.message.starts_with(field), "{refusal}");
-        // An absent value says nothing.
+        // A null value is accepted.
         assert_eq!(
             of_one(&format!("{field}:\n"), CONFIG_MAP).len(),
             1,
@@ -63,7 +63,7 @@ fn a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
         assert_eq!(told(&issues), [expected], "{text}");
         assert_eq!(issues[0].actor, Actor::Author);
     }
-    // Its twins: an empty list is something, and a list may have an anchor.
+    // An empty list and an anchored list are accepted.
     assert!(objects(&[("app/kustomization.yaml", "resources: []\n")]).is_empty());
     let anchored = "resources: &r []\nbases: *r\nmetadata: {name: x}\n";
     assert!(objects(&[("app/kustomization.yml", anchored)]).is_empty());
@@ -161,7 +161,7 @@ fn a_remote_component_and_an_address_that_kustomize_cannot_fetch_are_refused() {
         assert_eq!(issues[0].actor, Actor::Nobody);
         assert!(!format!("{issues:?}").contains("swordfish"));
     }
-    // A folder of that name that is there is meant.
+    // An existing local directory takes precedence over a remote address.
     let here = [
         ("app/kustomization.yaml", "resources: [repo.git]\n"),
         ("app/repo.git/kustomization.yaml", "resources: []\n"),

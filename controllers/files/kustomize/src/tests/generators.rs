@@ -1,4 +1,4 @@
-//! Generated objects among the others.
+//! Generated objects in a build.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Which kustomization reads what.
+//! The graph of kustomizations and the files that they read.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -42,7 +42,7 @@ fn only_what_a_build_reaches_is_read() {
             "base/kustomization.yaml"
         ]
     );
-    // The same is read until something that was looked at changes, be it something that was not there.
+    // The read set is valid until a path in it changes, including one that was absent.
     let mut files = repository(&LAYERS);
     assert!(render.reads.hold_for(&files.files));
     files.put(&RepoPath::new("base/parked.yaml").unwrap(), b"b".to_vec());
@@ -114,7 +114,7 @@ fn a_circle_is_reported_at_one_file_wherever_one_starts() {
             "{root}"
         );
     }
-    // Also one that nothing outside of it reads.
+    // A cycle that no other kustomization reads is reported too.
     let issues = graph_of(&circle[..3], ".").issues(&folder("."));
     assert_eq!(told(&issues), ["render-failed a/kustomization.yaml:2"]);
     let itself = [
@@ -150,7 +150,7 @@ fn what_stands_outside_is_named_as_the_overlay_spells_it() {
         "{}",
         issues[0]
     );
-    // Also what only the build itself finds.
+    // The same applies to errors found during the build.
     files[2].1 = "resources: [d.yaml]\nreplicas: [{name: x, count: 1}]\n";
     let issues = refused(&files, "apps/x");
     assert_eq!(told(&issues), ["render-failed base/kustomization.yaml:2"]);
@@ -197,7 +197,7 @@ fn nothing_leaves_the_repository_or_follows_a_link() {
     ));
 }
 
-/// Content that nobody can read, or that nobody thought of.
+/// Fails on the first read and panics on later ones.
 struct Broken(AtomicUsize);
 
 impl Contents for Broken {
@@ -232,7 +232,7 @@ fn a_panic_refuses_and_what_cannot_be_read_is_tried_again() {
 
 #[test]
 fn what_stays_the_same_is_parsed_once() {
-    /// Counts what is read.
+    /// Counts reads.
     struct Counting<'f>(&'f FilesInMemory, AtomicUsize);
     impl Contents for Counting<'_> {
         fn read(&self, id: &ContentId) -> Result<Content, ReadError> {
@@ -266,7 +266,7 @@ fn what_stays_the_same_is_parsed_once() {
         };
         assert_eq!(values(&render), values(&afresh));
         assert_eq!(render.reads, afresh.reads);
-        // What stood in quotes stays in quotes, also where only a text of before says so.
+        // A quoted value stays a string when its source comes from the cache.
         assert_eq!(values(&render)[0]["spec"]["replicas"], "2");
         counting.1.into_inner()
     };

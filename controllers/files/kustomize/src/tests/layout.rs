@@ -1,4 +1,4 @@
-//! What shape a folder has.
+//! Classification of folder layouts.
 
 use super::*;
 use crate::{Layout, graph, layout};

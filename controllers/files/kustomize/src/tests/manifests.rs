@@ -1,4 +1,4 @@
-//! How resources are read and gathered.
+//! Parsing and accumulation of resources.
 
 use serde_json::json;
 
@@ -134,7 +134,7 @@ fn an_object_that_is_there_twice_is_refused() {
         refused_one("", &twice),
         ["render-failed app/kustomization.yaml:1"]
     );
-    // A version makes two objects of one, and so does a namespace, but not where none exists.
+    // The namespace distinguishes two objects, unless their kind is cluster-scoped.
     let apart = format!("{CONFIG_MAP}---\n{CONFIG_MAP}  namespace: x\n");
     assert_eq!(of_one("", &apart).len(), 2);
     let node = "apiVersion: v1\nkind: Node\nmetadata: {name: n}\n---\napiVersion: v1\nkind: Node\nmetadata: {name: n, namespace: x}\n";
@@ -158,7 +158,7 @@ fn an_object_that_is_there_twice_is_refused() {
     assert_eq!(objects(&apart).len(), 2);
 }
 
-/// Kustomize writes every object once before anybody sees it, which leaves traces of how it was written.
+/// Kustomize serializes each object once while loading it, so YAML style can affect values.
 #[test]
 fn how_a_value_is_written_shows_in_three_places() {
     assert_eq!(
@@ -173,7 +173,7 @@ fn how_a_value_is_written_shows_in_three_places() {
         data("data:\n  a: >-\n    b\n     c\n"),
         json!({"a": "b\n\n c"})
     );
-    // What is written as JSON in between shows none of it.
+    // Items of a typed list go through JSON, which discards the style.
     let list = "apiVersion: v1\nkind: ConfigMapList\nitems:\n- {apiVersion: v1, kind: ConfigMap, metadata: {name: c, annotations: {n: 07}}, data: {a: }}\n";
     let object = &of_one("", list)[0];
     assert_eq!(object["data"], json!({"a": null}));

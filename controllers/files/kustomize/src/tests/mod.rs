@@ -1,4 +1,4 @@
-//! Builds of small folders. What kustomize itself makes of each was recorded from its release 5.8.1.
+//! Builds of small folders. Expected results were recorded from kustomize 5.8.1.
 
 mod features;
 mod generators;

@@ -1,4 +1,4 @@
-//! Which objects patches are for, and what they change there.
+//! Patch targeting and application.
 
 use serde_json::json;
 
@@ -150,7 +150,7 @@ fn a_patch_with_a_target_takes_labels_for_texts() {
     );
 }
 
-/// Of two places that change together a patch decides at the last one.
+/// Fields set by one label transformer share a node, so the last patched value applies to all.
 #[test]
 fn of_what_is_tied_together_the_last_change_counts() {
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, labels: {app: b}}\nspec: {template: {metadata: {labels: {app: c}}}}\n";

@@ -1,9 +1,9 @@
-//! Who supplied what.
+//! Tracking of the input that supplied each rendered value.
 
 use super::*;
 use crate::node::{ImagePart, Node, Site, Supplier};
 
-/// Returns the text that supplied the value at the end of a way, and how.
+/// Describes the supplier of the value at a field path.
 fn supplied(files: &[(&str, &str)], way: &[&str]) -> String {
     let render = rendered(files, "app");
     let mut node = &render.objects[0].node;
@@ -140,7 +140,7 @@ fn the_entry_that_wrote_last_supplied_it() {
             &["metadata", "annotations", "a"],
             "annotation kustomization.yaml b",
         ),
-        // The image that an entry writes is its own even where it was the same before.
+        // An entry is the supplier even if it sets the value that the document had.
         (
             "resources: [../base]\nimages: [{name: nginx, newTag: '1.0'}]\n",
             plain,
@@ -259,7 +259,7 @@ fn a_reference_is_supplied_by_what_it_follows() {
         supplied(&files, &["subjects", "0", "namespace"])
     };
     assert_eq!(supplied_to("old"), "namespace kustomization.yaml x");
-    // This one names where the account is going to be, and stays when that changes.
+    // This subject already names the final namespace, so kustomize does not rewrite it.
     assert_eq!(supplied_to("x"), "document r.yaml x");
     assert_eq!(supplied_to("other"), "document r.yaml other");
 }

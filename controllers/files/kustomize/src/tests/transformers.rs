@@ -1,4 +1,4 @@
-//! What a kustomization changes in objects.
+//! The namespace, label, replica and image transformers.
 
 use serde_json::json;
 
@@ -47,7 +47,7 @@ fn a_namespace_goes_to_what_kustomize_takes_for_namespaced() {
             );
             let mut metadata = of_one("namespace: x\n", &text)[0]["metadata"].clone();
             if expected.get("namespace").is_none() {
-                // What kustomize takes for cluster-scoped keeps what it has.
+                // Kustomize leaves the namespace of a cluster-scoped kind unchanged.
                 metadata.as_object_mut().unwrap().remove("namespace");
             }
             assert_eq!(metadata, expected, "{kind} {namespace}");
@@ -392,7 +392,7 @@ fn the_order_of_the_file_does_not_matter() {
     }
 }
 
-/// Kustomize looks at references in every build, and gives up where it cannot get to them.
+/// Kustomize resolves name references in every build and fails if a field on the path has the wrong type.
 #[test]
 fn what_blocks_the_way_to_a_reference_is_refused() {
     let object = |group: &str, kind: &str, body: &str| {
@@ -456,7 +456,7 @@ fn what_blocks_the_way_to_a_reference_is_refused() {
             "{blocked}"
         );
         assert_eq!(of_one("", &object(group, kind, free)).len(), 1, "{free}");
-        // Another group is looked at the same way, unless the reference is of one group.
+        // The same applies in another API group, unless the field spec names a group.
         let elsewhere = object("other.io/v1", kind, blocked);
         let of_one_group = kind == "RoleBinding";
         let repository = repository(&[

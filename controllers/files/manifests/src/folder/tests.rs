@@ -321,7 +321,7 @@ fn a_missing_folder_is_an_empty_one() {
     assert!(read(&[]).accept().unwrap().is_empty());
     let elsewhere = read(&[("elsewhere/a.yaml", regular(""))]);
     assert!(elsewhere.accept().unwrap().is_empty());
-    // What stands outside is neither read nor judged, also after the ignore rules start everything anew.
+    // Files outside the folder are never read, even when new ignore rules force a rescan.
     let nothing = FilesInMemory::default();
     let mut folder = Folder::new(FolderPath::new("live").unwrap());
     for outside in [
@@ -374,7 +374,6 @@ fn content_that_cannot_be_read_is_an_error_and_is_read_at_the_next_try() {
     assert_eq!(accepted.objects().next().unwrap().name.as_str(), "second");
 }
 
-/// Every step from one random folder to the next gives what reading afresh gives.
 #[test]
 fn a_folder_that_is_kept_is_the_folder_read_afresh() {
     let texts = [
@@ -481,7 +480,7 @@ fn a_values_file_that_a_document_names_has_a_role() {
     assert_eq!(issues_of(&folder), [""; 0]);
     let path = RepoPath::new("live/values.yaml").unwrap();
     assert_eq!(folder.accept().unwrap().documents_of(&path), None);
-    // Whoever named it may stop to do so.
+    // The file is refused once no document references it.
     let unnamed = files(&release("live/other.yaml"), values);
     folder.update(unnamed.tree(), &joining()).unwrap();
     let alone = [
@@ -493,7 +492,7 @@ fn a_values_file_that_a_document_names_has_a_role() {
         .update(files(&named, values).tree(), &joining())
         .unwrap();
     assert_eq!(issues_of(&folder), [""; 0]);
-    // A name excuses no text that does not parse, no list, and nothing beside a document.
+    // A referenced file is still refused for invalid YAML, an invalid List, or values beside a manifest.
     for (values, wanted) in [
         ("a: [\n", "invalid-yaml live/values.yaml:2"),
         (
@@ -510,7 +509,7 @@ fn a_values_file_that_a_document_names_has_a_role() {
             .unwrap();
         assert_eq!(issues_of(&folder), [wanted]);
     }
-    // What it names may be a document, which is then one of the mirror.
+    // A referenced file that contains a manifest is mirrored as usual.
     let document = files(&named, &config_map("x"));
     folder.update(document.tree(), &joining()).unwrap();
     let documents = folder.accept().unwrap().documents_of(&path).unwrap().len();

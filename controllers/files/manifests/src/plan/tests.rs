@@ -99,7 +99,7 @@ pub(super) fn document(name: &str, rest: &str) -> String {
     )
 }
 
-/// Returns the line of a text that holds this, counted from 1.
+/// Returns the 1-based number of the first line that contains `content`.
 pub(super) fn line_with(text: &str, content: &str) -> Option<u32> {
     let at = text.lines().position(|line| line.contains(content))?;
     u32::try_from(at + 1).ok()
@@ -123,8 +123,7 @@ fn text<'a>(files: &'a FilesInMemory, path: &str) -> Option<&'a str> {
     Some(std::str::from_utf8(bytes).unwrap())
 }
 
-/// Plans, proves that a second application changes nothing and that a replay gives the same bytes, and returns
-/// the tree as it is committed.
+/// Plans and commits. Asserts that the plan is idempotent and that a replay and a preview agree with it.
 fn applied(files: &FilesInMemory, intents: &[Intent], policy: &Policy) -> (Outcome, FilesInMemory) {
     let mut folder = Folder::new(policy.folder.clone());
     let outcome = super::plan(
@@ -258,7 +257,7 @@ fn what_sanitising_takes_out_is_neither_added_nor_removed() {
             "spec": {"clusterIP": "10.0.0.1", "ports": [{"port": 81, "nodePort": 30009}, {"port": 80, "nodePort": node_port}]},
         }))
     };
-    // The live ports stand in another order, so the list differs; nothing else does.
+    // The live ports are in another order than the document's.
     let (_, after) = applied(&files, &[upsert(&live(30002, "b"))], &policy());
     let after = text(&after, "live/s.yaml").unwrap();
     for kept in [
@@ -483,7 +482,7 @@ fn a_document_that_cannot_be_edited_refuses_its_object_alone() {
         text(&after, "live/x.yaml").unwrap(),
         format!("{twice}---\n{}", document("good", "data: {a: '2'}\n"))
     );
-    // Nothing to edit, nothing to refuse.
+    // An unchanged object is not refused.
     let same = plan(
         &files,
         &[upsert(&config_map("bad", json!({"a": "1"})))],
@@ -640,7 +639,7 @@ fn a_replay_judges_the_new_tip_and_sweeps_nothing_else() {
         text(&after, "live/hand.yaml").unwrap(),
         document("app", "data: {a: '1'}\n")
     );
-    // Tightened meanwhile: the sweep is no longer allowed.
+    // The prune mode changed and no longer allows the sweep.
     policy.prune = PruneMode::OnEvent;
     let replayed = plan(&tip, &[Intent::Replay(decided)], &policy, Mode::Apply);
     assert_eq!(replayed.retained.len(), 1);

@@ -93,7 +93,7 @@ fn planned(text: &str, objects: &[Value]) -> Outcome {
     plan(&files(text), &intents, &policy, Mode::Apply)
 }
 
-/// Plans one object on the text and returns the lines that go and come, marked as a diff marks them.
+/// Plans one object and returns the removed and added lines, prefixed with `-` and `+`.
 fn changes(text: &str, object: Value) -> Vec<String> {
     let outcome = planned(text, &[object]);
     let Some(edit) = outcome.edits.first() else {
@@ -367,7 +367,7 @@ fn replicas_that_an_autoscaler_set_are_no_difference() {
     );
 }
 
-/// Plans an object, given as YAML, on a document and returns the lines that go and come.
+/// Like `changes`, for an object given as YAML.
 fn changed(text: &str, object: &str) -> Vec<String> {
     changes(text, manifests::yaml::values(object).unwrap().remove(0))
 }
@@ -615,7 +615,7 @@ fn nulls_and_empty_values_of_a_custom_kind_are_values() {
         let object = json!({"apiVersion": "example.com/v1", "kind": "Release", "metadata": {"name": "a"}, "values": values});
         changes(text, object)
     };
-    // A client-side apply sends no null, so that it is missing says nothing.
+    // A client-side apply sends no nulls, so a missing null is not a change.
     assert_eq!(
         with(json!({"tolerations": [], "nodeSelector": {}, "size": 1})),
         [""; 0]

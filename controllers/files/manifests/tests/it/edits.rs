@@ -1,10 +1,10 @@
-//! Edits a reader can judge: what a person wrote, what it should say, and the text that comes out.
+//! Examples of YAML edits: the original text, the desired value and the expected text.
 
 #![allow(clippy::unwrap_used, reason = "helpers of a test fail the test")]
 
 use manifests::yaml;
 
-/// Edits the first document so that it says what `wanted` says.
+/// Edits the first document to have the value `wanted`.
 fn edit(before: &str, wanted: &str) -> String {
     let wanted = yaml::values(wanted).unwrap().remove(0);
     yaml::edit(before, &[(0, &wanted)]).unwrap()
@@ -233,7 +233,7 @@ fn new_items_in_lines_follow_their_neighbours_in_braces() {
         ),
         "env:\n  - {name: A, value: \"1\"}   # first\n  - {name: B, value: x}\nargs: []\n"
     );
-    // JSON keeps its quotes, and lines that only a block shows are a block.
+    // JSON keeps its quotes, and a multi-line string becomes a block scalar.
     let before = "- {\"a\": \"x\"}\n";
     assert_eq!(
         edit(before, r#"[{"a":"x"},{"a":"y"}]"#),

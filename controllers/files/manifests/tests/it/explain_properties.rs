@@ -1,5 +1,5 @@
-//! Random folders with tokens, keys that stand twice and old versions: every refusal is explained, each line says its
-//! field, and each fix lands its object.
+//! Random folders with substitution tokens, duplicate keys and old API versions: every refusal has an explanation with
+//! correct line numbers and a fix that works.
 
 #![allow(clippy::unwrap_used, reason = "helpers of a test fail the test")]
 
@@ -28,7 +28,6 @@ fn policy() -> Policy {
     Policy::new(FolderPath::root(), types.iter().collect::<TypeCatalog>())
 }
 
-/// What a document says of one of its containers.
 #[derive(Debug, Clone)]
 struct Container {
     image: &'static str,
@@ -112,7 +111,7 @@ fn plan(files: &FilesInMemory, intents: &[Intent], mode: Mode) -> Outcome {
     manifests::plan(&mut folder, files.tree(), intents, &policy(), mode, None).unwrap()
 }
 
-/// Says whether the line shows the last step of the field, or its parent where the field is not there.
+/// Whether the line contains the last segment of the field path. Always true for an absent field.
 fn line_shows(line: &str, field: &str, is_there: bool) -> bool {
     let step = field.rsplit('.').next().unwrap_or(field);
     let key = step.split('[').next().unwrap_or(step);

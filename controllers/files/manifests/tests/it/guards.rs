@@ -1,4 +1,4 @@
-//! Texts that must not be taken, must not be edited, or must not hurt whoever reads them.
+//! YAML that must be rejected, must not be edited, or could exhaust the parser's resources.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
 use manifests::yaml::{self, EditError};

@@ -17,7 +17,7 @@ use model::ignore::IgnoreRules;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestRunner};
 
-/// How many sets of patterns git judges in one run.
+/// Number of pattern sets per run of git.
 const COPIES: usize = 50;
 /// The folders and files that the patterns are tried on.
 const FOLDERS: [&str; 7] = ["a", "a/b", "a/b/a", "b", "b/ab", "[a]", "a b"];
@@ -177,7 +177,7 @@ fn git_and_we_ignore_the_same_paths() {
     let matched = Cell::new(0);
     TestRunner::new(config)
         .run(&patterns, |sets| {
-            // What we refuse to read is left out; Git reads the rest.
+            // Patterns that our parser rejects are left out of the comparison.
             let readable = |pattern: &String| IgnoreRules::parse(pattern).is_ok();
             let texts: Vec<String> = sets
                 .into_iter()

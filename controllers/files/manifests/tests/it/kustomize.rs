@@ -1,5 +1,4 @@
-//! What a plan makes of kustomize folders: live objects go to the inputs that supply them, and come and go with the
-//! lists that name them.
+//! Planning of creations and removals in kustomize folders.
 
 #![allow(
     clippy::unwrap_used,
@@ -368,7 +367,7 @@ fn an_inherited_object_goes_by_a_patch_and_comes_back() {
         patch.starts_with('#') && patch.contains("$patch: delete"),
         "{patch}"
     );
-    // It comes back as it is live now.
+    // The object is restored with its current live image.
     bed.mirror(&web(1, "nginx:2"));
     assert_eq!(bed.find("apps/deployment-web-delete.yaml"), None);
     assert_eq!(

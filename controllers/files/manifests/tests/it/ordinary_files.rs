@@ -117,7 +117,7 @@ fn latin1_is_edited_and_keeps_its_other_bytes() {
         ("apps/app.json", json("info"), json("debug")),
     ] {
         let [mut plain, mut built] = folders(path, &latin1(&before));
-        // The cluster has what kubectl made of the letter.
+        // kubectl replaces the non-UTF-8 byte with U+FFFD.
         let live = |level: &str| map("app", &format!("{level}\n  city: K\u{fffd}ln"));
         assert!(
             plain

@@ -1,5 +1,4 @@
-//! Random folders and random batches: the same bytes whatever the order, settled after one application, and the
-//! same when it is done again from what was decided.
+//! Random folders and batches: planning is independent of order, idempotent and replayable.
 
 #![allow(
     clippy::unwrap_used,
@@ -62,7 +61,7 @@ fn deployment(index: u8, texts: &[String], count: u8) -> Value {
     })
 }
 
-/// Objects that may share an identity, as one is wanted and another is in the folder.
+/// Objects with few distinct names, so that desired and existing objects overlap.
 fn manifest() -> impl Strategy<Value = Value> {
     let text = prop_oneof![
         "[a-z0-9:./-]{0,8}",
@@ -212,7 +211,7 @@ proptest! {
         prop_assert_eq!(&committed(&before, &replayed), &after);
         prop_assert!(plan(&after, &intents, &policy(), Mode::Apply).is_empty());
 
-        // Every wanted object is there, and no remark went that did not belong to a document that went.
+        // Every desired object is present, and only removed documents lost their comments.
         for value in &wanted {
             if seen.contains(&id(value)) && wanted.iter().find(|other| id(other) == id(value)) == Some(value) {
                 let found = plan(&after, &[Intent::Upsert(object(value))], &policy(), Mode::Apply);

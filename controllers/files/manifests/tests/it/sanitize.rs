@@ -109,7 +109,7 @@ fn every_built_in_kind_loses_what_is_listed_and_nothing_else() {
     }
 }
 
-/// Names the fields that are gone or say something else.
+/// Returns the paths of removed and changed fields.
 fn lost(path: &str, live: &Value, kept: &Value) -> Vec<String> {
     match (live, kept) {
         (Value::Object(live), Value::Object(_)) => live

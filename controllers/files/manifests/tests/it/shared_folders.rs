@@ -247,7 +247,7 @@ fn an_overridden_field_is_refused_and_the_rest_of_the_edit_is_written() {
         );
         assert!(!format!("{explained:?}").contains("hunter2"));
         assert_eq!(supplied(&outcome).len(), 1);
-        // What a replay writes lacks the refused field too.
+        // A replay omits the refused field too.
         let before = bed.clone();
         bed.apply(&[Intent::Replay(outcome.decided)]);
         assert_eq!(

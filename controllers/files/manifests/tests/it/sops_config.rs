@@ -1,4 +1,4 @@
-//! The `.sops.yaml` that the operator brings: whom it names, and when it is left alone.
+//! Creation and maintenance of the operator's `.sops.yaml`.
 
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 

@@ -1,4 +1,4 @@
-//! Random documents in a person's hand, random changes, and another parser as the judge.
+//! Random edits of randomly styled YAML, with `serde_yaml` as the oracle.
 
 #![allow(
     clippy::unwrap_used,
@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::{Map, Value};
 
-/// Strings that some reader would take for something else, or that need care.
+/// Strings that need quoting or escaping.
 const AWKWARD: [&str; 36] = [
     "on",
     "no",
@@ -73,7 +73,7 @@ fn value() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Makes the kind of list that Kubernetes tells apart by name.
+/// Makes a list whose items are keyed by `name`.
 fn named_items(map: std::collections::BTreeMap<String, Value>) -> Value {
     let item = |(name, value): (String, Value)| serde_json::json!({"name": name, "value": value, "kept": 1});
     Value::Array(map.into_iter().map(item).collect())
@@ -84,7 +84,7 @@ fn object() -> impl Strategy<Value = Map<String, Value>> {
         .prop_map(|map| map.into_iter().collect())
 }
 
-/// Writes values as people do: with comments, blank lines, quotes, braces and indentation by taste.
+/// Writes YAML with random comments, blank lines, quotes, flow collections and indentation.
 struct Hand {
     choices: Vec<u8>,
     at: usize,
@@ -197,7 +197,7 @@ impl Hand {
                         let skipped = text
                             .find(|c: char| c != ' ' && c != '\n')
                             .unwrap_or_default();
-                        // The first line shares the dash's; comments before it cannot.
+                        // The item starts on the line of the dash, unless a comment precedes it.
                         if text[skipped..].starts_with('#') || skipped != column + 2 {
                             text = format!("{:column$}-\n{text}", "");
                         } else {

@@ -1,4 +1,4 @@
-//! A case through `plan --write`.
+//! Runs a case through `plan --write`.
 
 use std::fs;
 use std::path::Path;
@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 
 use crate::twins::twin::{Tree, Twin, read_tree};
 
-/// Lets the command change a copy of the tree, one call for each window and each snapshot, and returns the copy.
+/// Runs the command on a copy of the tree, once per commit window or snapshot, and returns the result.
 pub(crate) fn write(twin: &Twin) -> Result<Tree, String> {
-    // In memory where that can be: the command syncs each file, which would be most of the time.
+    // Prefer tmpfs: the command syncs each file, which would dominate the test time.
     let place = tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
         .unwrap();
@@ -44,7 +44,7 @@ pub(crate) fn write(twin: &Twin) -> Result<Tree, String> {
     Ok(tree)
 }
 
-/// Applies the diff that was printed, which must give what was written.
+/// Checks that applying the printed diff gives the written files.
 fn check_preview(before: &Tree, diff: &str, after: &Tree) -> Result<(), String> {
     let files = before
         .iter()
@@ -71,7 +71,7 @@ fn command(twin: &Twin, batch: &[Intent], place: &Path) -> Command {
         .current_dir(place)
         .env("PATH", "/nonexistent")
         .args(["plan", "--repository", "repository", "--write"]);
-    // Named only where there is one: a target without routes for them is refused beside a path of many.
+    // Only when needed: a bundling default template is invalid unless every sensitive type has its own.
     if holds_custom_secrets(case) {
         command.args(["--sensitive", "core.cozystack.io/tenantsecrets"]);
     }
@@ -131,7 +131,7 @@ fn list(items: Vec<Value>) -> String {
     json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string()
 }
 
-/// Returns an object that says nothing but which one it is.
+/// Returns an object with only its identity fields.
 fn named(twin: &Twin, id: &ResourceId) -> Value {
     let served = twin.served(&id.type_id);
     json!({
@@ -140,7 +140,7 @@ fn named(twin: &Twin, id: &ResourceId) -> Value {
     })
 }
 
-/// Gives an object to a controller, so that it is left out and its document protected.
+/// Adds a controller owner, so that the object is left out and its document protected.
 fn owned(mut object: Value) -> Value {
     object["metadata"]["ownerReferences"] = json!([{"apiVersion": "example.com/v1", "kind": "Owner", "name": "one", "controller": true}]);
     object

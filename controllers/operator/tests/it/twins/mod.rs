@@ -1,8 +1,5 @@
-//! What `plan` shows is what `plan --write` does to a folder on disk, and that is what the branch writer pushes.
-//!
-//! The cases are those that the crate `proof` judges: the rows of plain and of built folders, the three trees, the edit
-//! vectors and the files of the pinned tools. `twin` tells a case from outside, `texts` makes cases of bare files, and
-//! `command` and `writer` are the two ways.
+//! The diff that `plan` prints, the files that `plan --write` writes and the tree that the operator's branch writer
+//! pushes must agree. The cases come from the `differential` crate.
 
 #![allow(
     clippy::unwrap_used,
@@ -27,11 +24,11 @@ use sops::EncryptedDocument;
 use twin::{Tree, Twin};
 use writer::Writer;
 
-/// One case in so many is taken, and the first of each row, unless `TWIN_STEP` says another number; 1 takes all.
+/// One in this many cases runs, and at least one per rule. `PARITY_STEP=1` runs all.
 const STEP: usize = 53;
-/// So many cases share a branch, each with a target of its own.
+/// Number of cases that share a branch, each with its own target.
 const TOGETHER: usize = 50;
-/// A row that gives no cases fails in the tables, and must not go on for ever here.
+/// Bounds the search if a rule generates no cases. The `differential` tests fail on such a rule.
 const MOST_DRAWS: u64 = 200_000;
 
 #[test]
@@ -62,7 +59,7 @@ fn preview_deed_and_branch_writer_agree_on_the_rows_of_built_folders() {
                 case.told().unwrap(),
             ))
         });
-        // These rows count edits, of which a folder has several.
+        // These rules count edits, and one case has several.
         let mut edits = 0;
         twins.take_while(move |twin| {
             let is_wanted = edits < effort.cases.div_ceil(step());
@@ -104,7 +101,8 @@ fn step() -> usize {
     std::env::var("TWIN_STEP").map_or(STEP, |text| text.parse().unwrap())
 }
 
-/// Compares what both make of cases. Two that do nothing agree too, so at least `percent` of the cases must change.
+/// Compares both writers on every case. More than `percent` of the cases must change a file, because two writers that
+/// do nothing agree too.
 fn compare_all(name: &str, mut twins: impl Iterator<Item = Twin>, percent: usize) {
     let writer = Writer::start();
     let (mut compared, mut changed, mut wrong) = (0, 0, Vec::new());
@@ -138,7 +136,7 @@ fn compare_all(name: &str, mut twins: impl Iterator<Item = Twin>, percent: usize
     );
 }
 
-/// Tells where two trees differ; what is sealed is opened first.
+/// Returns the first difference as an error. Encrypted files are compared by their plaintext.
 fn compare(on_disk: &Tree, pushed: &Tree) -> Result<(), String> {
     for path in on_disk.keys().chain(pushed.keys()) {
         let both = [on_disk, pushed].map(|tree| tree.get(path).map(String::as_str));

@@ -1,4 +1,4 @@
-//! Cases of bare files: each is a folder of its own, so that one which is refused does not hide the others.
+//! Cases made from single YAML files. Each gets its own folder, so that a refused file does not hide others.
 
 use std::sync::Arc;
 
@@ -17,14 +17,14 @@ use source::catalog::exclusion::is_excluded;
 
 use crate::twins::twin::Twin;
 
-/// What makes an object of a mapping that is none.
+/// The fields that turn any mapping into a manifest.
 const IDENTITY: [(&str, &str); 3] = [
     ("apiVersion", "example.com/v1alpha1"),
     ("kind", "Widget"),
     ("metadata", "{name: one}"),
 ];
 
-/// Changes each object of a text at some place.
+/// Makes a random change to each object of a file.
 pub(crate) fn of_text(text: &Text) -> Twin {
     let mut rng = Rng::of(text.name.as_bytes());
     of(&text.name, &text.bytes, |_, value| {
@@ -66,7 +66,7 @@ fn identity(value: &Value) -> [Option<&Value>; 4] {
     .map(|field| value.pointer(field))
 }
 
-/// Adds what a lone mapping lacks to be an object, without which nothing would be edited in it.
+/// Adds missing identity fields to a single mapping, since only manifests are edited.
 fn with_identity(text: &str) -> String {
     let values = yaml::values(text).unwrap_or_default();
     let [Value::Object(fields)] = &values[..] else {
@@ -87,7 +87,7 @@ fn with_identity(text: &str) -> String {
         .unwrap_or_else(|| text.to_owned())
 }
 
-/// Makes a live object of a document, and sets the target up so that they meet; `None` where it would not be mirrored.
+/// Makes an upsert from a document and adjusts the policy to match it; `None` if it is not mirrored.
 fn upsert(twin: &mut Twin, mut value: Value) -> Option<Intent> {
     let served = served(twin, &value).filter(|served| !is_excluded(&served.type_id, &[]))?;
     let metadata = value.get_mut("metadata")?.as_object_mut()?;
@@ -104,7 +104,7 @@ fn upsert(twin: &mut Twin, mut value: Value) -> Option<Intent> {
     Some(Intent::Upsert(Arc::new(object)))
 }
 
-/// Returns the type of a document, which is defined if nobody knows it.
+/// Returns the type of a document, and registers it as a custom type if it is unknown.
 fn served(twin: &mut Twin, value: &Value) -> Option<ServedType> {
     let text = |key: &str| value.get(key)?.as_str().filter(|text| !text.is_empty());
     let (api_version, kind) = (text("apiVersion")?, text("kind")?);

@@ -1,4 +1,4 @@
-//! A case as it can be told to a command and to a branch writer.
+//! A case that both the command and the branch writer can run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,14 +21,14 @@ static BUILT_IN: LazyLock<Vec<ServedType>> =
 pub(crate) struct Twin {
     pub(crate) title: String,
     pub(crate) case: Case,
-    /// The kinds that Kubernetes does not have.
+    /// Custom resource types.
     pub(crate) custom: Vec<ServedType>,
-    /// Objects as they are live, where that says more than their desired state, such as an allocated address.
+    /// Live objects with fields that sanitizing removes, such as an allocated address.
     pub(crate) live: BTreeMap<ResourceId, Value>,
 }
 
 impl Twin {
-    /// Nobody can ask for a replay from outside, so what was decided is told as having happened.
+    /// Expands replays into upserts and removals, since neither writer takes a replay as input.
     pub(crate) fn of(title: String, mut case: Case) -> Self {
         assert!(case.policy.sharing.is_none(), "no writer has an applier");
         for intent in std::mem::take(&mut case.intents) {

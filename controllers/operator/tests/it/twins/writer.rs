@@ -1,4 +1,4 @@
-//! Cases through the branch writer and a Git server.
+//! Runs cases through the branch writer and a Git server.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use writer::{
 
 use crate::twins::twin::{Tree, Twin, read_tree};
 
-/// What the operator brings into a new folder and `plan` does not.
+/// Files that the operator adds to a new folder and `plan` does not.
 const BOOTSTRAP: [&str; 3] = ["README.md", ".gittargetignore", ".sops.yaml"];
 
 /// A Git server, and branch writers that push to it.
@@ -38,7 +38,7 @@ pub(crate) struct Writer {
     metrics: Metrics,
 }
 
-/// What a target has beside its settings.
+/// The types, defaults and keys of a target.
 struct Around {
     catalog: Arc<TypeCatalog>,
     defaults: Defaults,
@@ -75,7 +75,7 @@ impl Keyring for Targets {
     }
 }
 
-/// Returns the folder that stands for the root of a case's repository, and the name of its target.
+/// Returns the root directory of a case, which is also the name of its target.
 fn home(at: usize) -> String {
     format!("case-{at}")
 }
@@ -104,7 +104,7 @@ impl Writer {
         }
     }
 
-    /// Lets one branch writer do what happened in each case, and returns the tree of each on its branch.
+    /// Runs all cases through one branch writer and returns the pushed tree of each.
     pub(crate) fn push(&self, twins: &[Twin], title: &str) -> Vec<Tree> {
         let before: Vec<Tree> = twins.iter().map(Twin::before).collect();
         let repository = self.git.create_repository(title).unwrap();

@@ -1,4 +1,4 @@
-//! How an edited document is written: as it was before, and so that every reader takes text for text.
+//! Checks that an edit keeps the YAML style and that strings stay strings for every parser.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::rows::hand::is_block;
 pub(crate) fn keeps(before: &str, after: &str, held: &Value, wanted: &Value) -> Result<(), String> {
     text_is_text(after, wanted)?;
     blocks(before, after, held, wanted)?;
-    // The lines of a text may look like a list, before the edit as well as after it.
+    // Lines of a block scalar may look like list items.
     let looks_listed = |value: &Value| value.to_string().contains("\\n-");
     if !looks_listed(held) && !looks_listed(wanted) {
         lists(before, after)?;
@@ -20,7 +20,7 @@ pub(crate) fn keeps(before: &str, after: &str, held: &Value, wanted: &Value) -> 
     swapped(before, after)
 }
 
-/// A reader of YAML 1.2 finds the same texts.
+/// Checks that a YAML 1.2 parser reads the same strings.
 fn text_is_text(after: &str, wanted: &Value) -> Result<(), String> {
     let Ok(read) = serde_yaml::from_str::<serde_yaml::Value>(after) else {
         return Ok(());
@@ -32,7 +32,7 @@ fn text_is_text(after: &str, wanted: &Value) -> Result<(), String> {
 }
 
 fn find_other_text(read: &Value, wanted: &Value, at: &mut String) -> Result<(), String> {
-    // What is merged in is not expanded by that reader.
+    // `serde_yaml` does not expand merge keys.
     if read.get("<<").is_some() {
         return Ok(());
     }
@@ -62,7 +62,7 @@ fn find_other_text(read: &Value, wanted: &Value, at: &mut String) -> Result<(), 
     Ok(())
 }
 
-/// The text of a block that changes stays a block.
+/// Checks that an edited block scalar stays a block scalar.
 fn blocks(before: &str, after: &str, held: &Value, wanted: &Value) -> Result<(), String> {
     let texts = held.get("data").and_then(Value::as_object);
     for (key, old) in texts.into_iter().flatten() {
@@ -76,7 +76,7 @@ fn blocks(before: &str, after: &str, held: &Value, wanted: &Value) -> Result<(),
     Ok(())
 }
 
-/// Dashes stand as far behind their key as they did somewhere before.
+/// Checks that lists use an indentation that the document already had.
 fn lists(before: &str, after: &str) -> Result<(), String> {
     let known = offsets(before);
     let new: Vec<usize> = offsets(after).difference(&known).copied().collect();
@@ -118,7 +118,7 @@ fn order(before: &str, after: &str) -> Result<(), String> {
         .ok_or_else(|| format!("{old:?} stand in another order"))
 }
 
-/// Where one line takes the place of another, quotes and brackets stay.
+/// Checks that a replaced line keeps its quotes and flow style.
 fn swapped(before: &str, after: &str) -> Result<(), String> {
     let gone: Vec<&str> = lines_of_one_only(before, after);
     let come: Vec<&str> = lines_of_one_only(after, before);
@@ -153,7 +153,7 @@ fn swapped(before: &str, after: &str) -> Result<(), String> {
     let needs_escapes = sign == Some('\'') && new.starts_with('"') && new.contains('\\');
     let new = new.split(" #").next().unwrap_or_default();
     let is_text = !new.starts_with(['|', '>']);
-    // A number or a truth value has no quotes to keep.
+    // A number or a boolean has no quotes to keep.
     let is_text = is_text && new.trim().parse::<f64>().is_err();
     let is_word = ["true", "false"].contains(&new.trim());
     match sign {

@@ -1,12 +1,11 @@
-//! How far apart two values are, in lines that a careful person would touch.
+//! Compares values and estimates the size of a minimal edit.
 
 use serde_json::{Map, Value};
 
 use super::text::common;
 use crate::rows::hand::{Step, step_to};
 
-/// Says whether two values are the same: numbers by what they count, and an empty map of labels or annotations
-/// is none.
+/// Compares numbers by value and treats empty labels or annotations as absent.
 pub(crate) fn same(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Number(a), Value::Number(b)) => match (a.as_i128(), b.as_i128()) {
@@ -34,7 +33,7 @@ fn is_empty_metadata(key: &str, value: &Value) -> bool {
         && (value.is_null() || value.as_object().is_some_and(Map::is_empty))
 }
 
-/// Returns how many lines must go and come, with room for the mappings and lists around what changes.
+/// Returns the number of lines to remove and add, with room for enclosing collections.
 pub(crate) fn lines(before: &Value, after: &Value) -> usize {
     if same(before, after) {
         return 0;
@@ -53,7 +52,7 @@ pub(crate) fn lines(before: &Value, after: &Value) -> usize {
     }
 }
 
-/// Compares lists by what identifies their items. An item that moves goes and comes.
+/// Matches list items by identity. A moved item counts as removed and added.
 fn items(before: &[Value], after: &[Value]) -> usize {
     let steps =
         |items: &[Value]| -> Vec<Step> { items.iter().map(|item| step_to(item, items)).collect() };

@@ -1,11 +1,5 @@
-//! What comes of a case, held against what was to come of it.
-//!
-//! The judge applies the edits to the files, cuts them into documents by itself, has them read by the reader of
-//! Kubernetes, and looks at lines and remarks. It asks the planner for nothing but the outcome, and asks several
-//! times: in another order, again, as a preview, as a replay and on the result. Reading order: [`look`] plans and
-//! compares bytes, `pages` compares the documents of a file and `form` how they
-//! are written, `repeat` asks again; `text`, `measure` and `patch` are
-//! their tools.
+//! Verifies a case. [`check_plan`] plans it and checks files, style, comments and repeatability. [`check_oracle`] then
+//! compares the values that Kubernetes' parser reads with the expected ones.
 
 pub(crate) mod form;
 pub(crate) mod measure;
@@ -26,25 +20,21 @@ use super::keyring;
 use super::objects::id_of;
 use crate::oracle::Answer;
 
-/// What came of a case so far; what its texts mean is still to be asked.
+/// The result of the checks that need no oracle.
 #[derive(Debug, Default)]
 pub(super) struct Looked {
-    /// How many objects something happened to.
+    /// The number of decisions.
     pub(super) edits: usize,
-    /// The refusals.
     pub(super) refused: Vec<RefusalCode>,
-    /// The refusals that nobody expected.
+    /// Unexpected refusals.
     pub(super) surprises: Vec<String>,
-    /// The texts and what they must mean.
     pub(super) questions: Vec<Question>,
 }
 
-/// A text and what some of its documents must mean.
+/// A file for the oracle to parse, with the expected documents.
 #[derive(Debug)]
 pub(super) struct Question {
-    /// What it is.
     pub(super) name: String,
-    /// The text.
     pub(super) text: String,
     /// How many documents it must have.
     pub(super) count: usize,
@@ -52,7 +42,7 @@ pub(super) struct Question {
     pub(super) wanted: Vec<(usize, Value)>,
 }
 
-/// Plans a case and compares whatever needs no other reader.
+/// Plans a case and runs the checks that need no oracle.
 pub(super) fn look(case: &Case) -> Result<Looked, String> {
     let mut known = None;
     let outcome = plan(case, &case.before, &case.intents, Mode::Apply, &mut known)?;
@@ -79,7 +69,7 @@ pub(super) fn look(case: &Case) -> Result<Looked, String> {
     Ok(looked)
 }
 
-/// Compares the answers of another reader with what was to be.
+/// Compares the oracle's answers with the expected documents.
 pub(super) fn read(questions: &[Question], answers: &[Answer]) -> Result<(), String> {
     for (question, answer) in questions.iter().zip(answers) {
         let Question { name, text, .. } = question;
@@ -103,7 +93,7 @@ pub(super) fn read(questions: &[Question], answers: &[Answer]) -> Result<(), Str
     Ok(())
 }
 
-/// Plans, on a folder that was never read or on one that was.
+/// Plans with the cached folder, or with a new one if there is none.
 fn plan(
     case: &Case,
     files: &FilesInMemory,
@@ -174,7 +164,7 @@ fn refused_folder(outcome: &Outcome, mut looked: Looked) -> Result<Looked, Strin
     Ok(looked)
 }
 
-/// Returns the objects that were refused, after comparing them with those that had to be.
+/// Checks the expected refusals and returns all refused objects.
 fn refusals(
     case: &Case,
     outcome: &Outcome,
@@ -201,7 +191,7 @@ fn refusals(
     Ok(refused.into_keys().collect())
 }
 
-/// Compares one file with what it was to become.
+/// Compares one file with its expected state.
 fn file(
     case: &Case,
     path: &RepoPath,
@@ -246,7 +236,7 @@ fn file(
     }
 }
 
-/// With the private key at hand, what stays the same keeps its ciphertext, and the data key its wrapping.
+/// Checks that unchanged values keep their ciphertext and that the wrapped data key is unchanged.
 fn ciphertext(before: &str, after: &str, wanted: &Value) -> Result<(), String> {
     let read = |text: &str| serde_yaml::from_str::<Value>(text).map_err(|error| error.to_string());
     let held = keyring::open(before).ok_or("it did not open before")?;
@@ -259,7 +249,7 @@ fn ciphertext(before: &str, after: &str, wanted: &Value) -> Result<(), String> {
         .ok_or_else(|| "what stays the same is sealed again".to_owned())
 }
 
-/// Takes back what was wanted of objects that were refused: their documents stay as they are.
+/// Adjusts the expectations: documents of refused objects must not change.
 fn still_wanted(case: &Case, path: &RepoPath, pages: &[Page], refused: &[ResourceId]) -> Vec<Page> {
     let at = |index: usize| case.values.get(&(path.clone(), index));
     let kept = |page: &Page| match page {
@@ -281,7 +271,7 @@ fn retained(case: &Case, outcome: &Outcome) -> Result<(), String> {
         .ok_or_else(|| format!("{retained:?} are counted as kept, and not {wanted:?}"))
 }
 
-/// Looks for the plaintext of every Secret that something happened to.
+/// Checks that no Secret value appears in the outcome, the diff or a written file.
 fn hides_secrets(case: &Case, outcome: &Outcome, after: &FilesInMemory) -> Result<(), String> {
     let mut shown = format!("{outcome:?}");
     shown.push_str(
@@ -327,7 +317,7 @@ data:
   two: y
 ";
 
-    /// A ConfigMap whose first value changes; `wrong` makes the case say something else than what comes of it.
+    /// Checks an edit of one ConfigMap value, after `wrong` has altered the expectations.
     fn judged(wrong: impl Fn(&mut Case)) -> Result<Looked, String> {
         let mut rng = Rng::new(1);
         let mut draft = Draft::new(&mut rng);

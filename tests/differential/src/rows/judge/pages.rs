@@ -1,4 +1,4 @@
-//! The documents of one file: which keep their bytes, which say something else now, and in how many lines.
+//! Checks the documents of one file.
 
 use model::RepoPath;
 use serde_json::Value;
@@ -9,10 +9,10 @@ use super::{Looked, Question, form, text_of};
 use crate::rows::case::{Case, Page};
 use crate::rows::hand::{Comment, Step, is_plain, step_to};
 
-/// So many lines may change beside those that a change needs: braces that open, a dash that moves up.
+/// Extra changed lines allowed per document, such as an expanded `{}` or a moved dash.
 const SLACK: usize = 4;
 
-/// Compares a file with the pages that it was to have.
+/// Compares a file with its expected documents.
 pub(super) fn compare(
     case: &Case,
     path: &RepoPath,
@@ -39,7 +39,7 @@ pub(super) fn compare(
         return Err(format!("it changes to\n{after}"));
     }
     let old = cut(before.as_deref().unwrap_or_default());
-    // A file that loses all that it had goes, and what comes begins another one.
+    // A file that loses all its documents counts as a new file.
     let stays = left.iter().any(|page| !matches!(page, Page::New(_)));
     let loses_first = stays
         && wanted
@@ -106,7 +106,7 @@ pub(super) fn compare(
     Ok(())
 }
 
-/// Takes out of a text the comments that a blank line set apart above its first document; they must have outlived it.
+/// Strips the header comment, which must survive the removal of the first document.
 fn without_header(old: &Cut<'_>, after: &str) -> Result<String, String> {
     let first = old
         .documents
@@ -125,7 +125,6 @@ fn without_header(old: &Cut<'_>, after: &str) -> Result<String, String> {
     }
 }
 
-/// Where a document stands.
 #[derive(Clone, Copy)]
 struct Positions {
     is_first: bool,
@@ -133,7 +132,7 @@ struct Positions {
     old_count: usize,
 }
 
-/// Has the drafted text read too: a case that does not say what it means proves nothing.
+/// Has the oracle parse the initial file too, which validates the case generator.
 fn ask_before(case: &Case, path: &RepoPath, text: String, looked: &mut Looked) {
     let of_path = case
         .values
@@ -162,7 +161,7 @@ fn frame(old: &Cut<'_>, new: &Cut<'_>, before: &str, after: &str) -> Result<(), 
     Ok(())
 }
 
-/// Says whether two texts differ in the end of their last line at most.
+/// Whether two texts differ in the end of their last line at most.
 fn same_but_end(a: &str, b: &str) -> bool {
     a.trim_end_matches(['\r', '\n']) == b.trim_end_matches(['\r', '\n'])
         && a.len().abs_diff(b.len()) <= 2
@@ -188,7 +187,7 @@ fn kept(old: &Piece<'_>, at: usize, new: &Piece<'_>, places: Positions) -> Resul
     Ok(())
 }
 
-/// What a document said, what it must say, and what is known of its text.
+/// The old and the desired value of a document, and its comments.
 #[derive(Clone, Copy)]
 struct Change<'c> {
     held: &'c Value,
@@ -226,7 +225,7 @@ fn edited(
     }
     let shorter = new.body.lines().count() < old.body.lines().count();
     let opened = !old.body.ends_with('\n') && new.body.ends_with('\n') && places.is_last;
-    // Where the last lines go, those before them have the ends that they had.
+    // If the last lines were removed, the new last line keeps its newline.
     let opened = opened && !shorter;
     if opened && old.body.lines().last() == new.body.lines().last() {
         return Err("its last line gets an end".to_owned());
@@ -234,8 +233,7 @@ fn edited(
     Ok(())
 }
 
-/// A remark in a line of its own stays as long as anything of what it stands among does; one behind a value goes
-/// with it.
+/// A full-line comment must stay while any entry of its collection does, and a trailing comment while its value does.
 fn must_stay(remark: &Comment, held: &Value, wanted: &Value) -> bool {
     let (Some(old), Some(new)) = (follow(held, &remark.at), follow(wanted, &remark.at)) else {
         return false;
@@ -271,7 +269,7 @@ fn spellings(number: &serde_json::Number) -> Vec<String> {
     all
 }
 
-/// A remark behind a value stays in the line of the value.
+/// Checks that a trailing comment stays on the line of its value.
 fn in_its_place(
     remark: &Comment,
     old: &Piece<'_>,
@@ -311,7 +309,7 @@ fn in_its_place(
     Ok(())
 }
 
-/// A new document is read alike by a reader of YAML 1.2, and stands behind one plain separator.
+/// Checks that a new document follows one plain separator and has the same value in YAML 1.2.
 fn written(piece: &Piece<'_>, wanted: &Value, places: Positions) -> Result<(), String> {
     let separator = piece.separator.trim_end();
     if separator != if places.is_first { "" } else { "---" } {

@@ -1,22 +1,19 @@
-//! Unified diffs read back: what a preview shows is applied to the files, and must give what the deed gives.
+//! Applies unified diffs, to check that a preview matches the written files.
 
 use std::collections::BTreeMap;
 
 use model::{FilesInMemory, RepoPath};
 
-/// What a preview does to one file.
+/// The effect of a diff on one file.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Shown {
-    /// The file has this text then; none where it goes.
+    /// The new content; `None` if the file is deleted.
     Text(Option<String>),
-    /// Only that it changes is shown.
+    /// The file changes, but its content is withheld.
     Hidden,
 }
 
 /// Applies a unified diff of several files.
-///
-/// # Errors
-/// Returns what does not fit the files.
 pub fn apply(before: &FilesInMemory, diff: &str) -> Result<BTreeMap<RepoPath, Shown>, String> {
     let mut shown = BTreeMap::new();
     let mut lines = diff.split_inclusive('\n').peekable();
@@ -50,8 +47,7 @@ pub fn apply(before: &FilesInMemory, diff: &str) -> Result<BTreeMap<RepoPath, Sh
     Ok(shown)
 }
 
-/// Says whether a line begins the part of a file: a removed line that looks like it has a hunk above it, so only
-/// names that the product gives count.
+/// Whether a line is a file header. Only known prefixes count, since a removed line can also start with `---`.
 fn is_header(line: &str) -> bool {
     line.starts_with("--- a/live/") || line == "--- /dev/null\n" || line.starts_with("--- a/other/")
 }
@@ -60,7 +56,7 @@ fn name<'l>(line: &'l str, sign: &str) -> Option<&'l str> {
     line.strip_prefix(sign)?.strip_suffix('\n')
 }
 
-/// Applies the hunks of one file. A line without an end is followed by a remark that says so.
+/// Applies the hunks of one file.
 fn patched(text: &str, hunks: &[&str]) -> Option<String> {
     let old: Vec<&str> = text.split_inclusive('\n').collect();
     let mut new = String::new();

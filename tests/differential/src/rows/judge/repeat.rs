@@ -1,5 +1,4 @@
-//! The same question once more: in another order on a folder that is known, as a preview; as a replay on one that
-//! is not; and on what came out.
+//! Plans a case again: as a preview in another order, as a replay, and on its own result.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +11,7 @@ use super::{committed, plan, text_of};
 use crate::rows::case::{Case, Keys};
 use crate::rows::keyring;
 
-/// Asks in each way, and in two of them in turns. `known` is the folder as the first question left it.
+/// `known` is the cached folder from the first plan.
 pub(super) fn all(
     case: &Case,
     outcome: &Outcome,
@@ -20,14 +19,14 @@ pub(super) fn all(
     mut known: Option<Folder>,
 ) -> Result<(), String> {
     preview(case, outcome, after, &mut known)?;
-    // Each of these costs as much as the case itself, so they take turns.
+    // Each of these costs as much as the case itself, so cases alternate between them.
     match case.number % 2 {
         0 => replay(case, outcome, after),
         _ => settled(case, after, &mut known),
     }
 }
 
-/// The order of the intents changes nothing.
+/// Reorders the intents if their order is irrelevant.
 fn shuffled(intents: &[Intent]) -> Vec<Intent> {
     let mut intents = intents.to_vec();
     if is_unordered(&intents) {
@@ -38,7 +37,7 @@ fn shuffled(intents: &[Intent]) -> Vec<Intent> {
     intents
 }
 
-/// Says whether no object is named twice, so that the order has no meaning.
+/// Whether no object is named twice, so that the order has no meaning.
 fn is_unordered(intents: &[Intent]) -> bool {
     let mut seen: BTreeSet<ResourceId> = BTreeSet::new();
     intents.iter().all(|intent| match intent {
@@ -51,7 +50,7 @@ fn is_unordered(intents: &[Intent]) -> bool {
     })
 }
 
-/// Compares two outcomes; sealed files by what they hold, since each sealing has keys of its own.
+/// Compares two outcomes. Encrypted files are compared by plaintext, since data keys differ.
 fn same(case: &Case, files: &FilesInMemory, one: &Outcome, other: &Outcome) -> Result<(), String> {
     if case.keys == Keys::None {
         let equal = one == other;
@@ -85,7 +84,7 @@ fn same_files(one: &FilesInMemory, other: &FilesInMemory) -> Result<(), String> 
     Ok(())
 }
 
-/// What a preview shows, in another order and on a folder that is known, is what is done.
+/// Checks that a preview with reordered intents and a cached folder equals the applied plan.
 fn preview(
     case: &Case,
     outcome: &Outcome,
@@ -115,14 +114,14 @@ fn preview(
     Ok(())
 }
 
-/// What was decided is done again from the decision alone, on a folder that was never read.
+/// Checks that replaying the decided actions without a cached folder gives the same files.
 fn replay(case: &Case, outcome: &Outcome, after: &FilesInMemory) -> Result<(), String> {
     let intents = [Intent::Replay(outcome.decided.clone())];
     let replayed = plan(case, &case.before, &intents, Mode::Apply, &mut None)?;
     same_files(&committed(&case.before, &replayed)?, after).map_err(|what| format!("rp-1: {what}"))
 }
 
-/// On what came out there is nothing left to do.
+/// Checks that planning again changes nothing.
 fn settled(case: &Case, after: &FilesInMemory, known: &mut Option<Folder>) -> Result<(), String> {
     let again = plan(case, after, &case.intents, Mode::Apply, known)?;
     if again.is_empty() {

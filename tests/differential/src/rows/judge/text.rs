@@ -1,11 +1,11 @@
-//! Texts cut into documents and lines, by nothing but their separators.
+//! Splits YAML into documents and lines without parsing it.
 
 /// A text of several documents.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Cut<'t> {
     /// The byte order mark.
     pub(super) mark: &'t str,
-    /// What stands above the first separator and is no document.
+    /// Comments and directives before the first separator.
     pub(super) head: &'t str,
     /// The documents.
     pub(super) documents: Vec<Piece<'t>>,
@@ -14,9 +14,7 @@ pub(super) struct Cut<'t> {
 /// One document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Piece<'t> {
-    /// The line above it.
     pub(super) separator: &'t str,
-    /// Its lines.
     pub(super) body: &'t str,
 }
 
@@ -57,13 +55,13 @@ pub(super) fn cut(text: &str) -> Cut<'_> {
     }
 }
 
-/// Says whether a line holds no content.
+/// Whether a line is blank, a comment or a directive.
 pub(super) fn is_idle(line: &str) -> bool {
     let line = line.trim();
     line.is_empty() || line.starts_with('#') || line.starts_with('%')
 }
 
-/// Returns how many lines two texts do not share: those that go and those that come.
+/// Returns the number of removed and added lines.
 pub(crate) fn distance(before: &str, after: &str) -> usize {
     let before: Vec<&str> = before.lines().collect();
     let after: Vec<&str> = after.lines().collect();
@@ -93,7 +91,6 @@ pub(super) fn common<T: PartialEq>(before: &[T], after: &[T]) -> usize {
     same + tail + row[after.len()]
 }
 
-/// Says whether every line ends as on Windows.
 pub(super) fn is_crlf(text: &str) -> bool {
     let ends = text.matches('\n').count();
     ends > 0 && ends == text.matches("\r\n").count()

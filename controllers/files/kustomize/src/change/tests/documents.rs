@@ -1,4 +1,4 @@
-//! What documents say, and what nothing else says for them.
+//! Changes to values that a document supplies.
 
 use super::*;
 
@@ -227,7 +227,7 @@ fn one_refusal_holds_nothing_else_back() {
 
 #[test]
 fn an_edit_that_moves_another_object_is_refused_alone() {
-    // The name decides which entry is for an image, and the label which selector is meant.
+    // The image name selects the `images:` entry, so a new name loses the second entry's tag.
     let files =
         own("images:\n  - name: nginx\n    newName: caddy\n  - name: caddy\n    newTag: '5'\n");
     let changed = changed(

@@ -1,4 +1,4 @@
-//! What generators read.
+//! Changes to generator inputs.
 
 use super::*;
 

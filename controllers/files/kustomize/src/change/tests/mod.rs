@@ -1,4 +1,4 @@
-//! Changes of objects, and which files say them. Every folder is what the writer may write, `base` is not.
+//! Tests of which file a live change is written to. `app` is writable and `base` is read-only.
 
 mod documents;
 mod generators;
@@ -39,7 +39,7 @@ spec:
           image: nginx:1.0
 ";
 
-/// Files by name; those in `base` are never written.
+/// File contents by path.
 type Folder<'f> = Vec<(&'f str, String)>;
 
 fn tree_of(files: &Folder<'_>) -> FilesInMemory {
@@ -49,7 +49,7 @@ fn tree_of(files: &Folder<'_>) -> FilesInMemory {
         .collect()
 }
 
-/// A change of one object: its name, the way to a value as a JSON pointer, and the value; `null` takes it away.
+/// A change of one object: name, JSON pointer and new value. `null` removes the field.
 type Set<'s> = (&'s str, &'s str, Value);
 
 fn desired_changes(files: &FilesInMemory, sets: &[Set<'_>]) -> Vec<DesiredChange> {
@@ -115,7 +115,7 @@ fn changed(files: &Folder<'_>, sets: &[Set<'_>]) -> Changed {
     .unwrap()
 }
 
-/// Returns the lines that a change takes away and brings, as `file -old` and `file +new`.
+/// Returns the removed and added lines, as `file -old` and `file +new`.
 fn edits(files: &Folder<'_>, sets: &[Set<'_>]) -> Vec<String> {
     let changed = changed(files, sets);
     assert_eq!(changed.refused, [], "{sets:?}");

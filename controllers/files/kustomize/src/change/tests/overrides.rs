@@ -1,4 +1,4 @@
-//! Images and counts.
+//! Changes to `images:` and `replicas:` entries.
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn the_entry_that_supplied_a_value_is_edited() {
             "kustomization.yaml +replicas: [{name: web, count: 5}]"
         ]
     );
-    // Also where it said the same as the document.
+    // The entry is edited even if it had the same value as the document.
     let count = "replicas:\n  - name: web\n    count: 1\n";
     assert_eq!(
         edits(&own(count), &[("web", REPLICAS, json!(5))]),
@@ -48,7 +48,7 @@ fn only_keys_that_an_entry_has_are_changed() {
             "kustomization.yaml +newName: elsewhere/nginx"
         ]
     );
-    // A part that no entry writes is the document's.
+    // A part that no entry sets is edited in the document.
     assert_eq!(
         edits(&named, &[("web", IMAGE, json!("mirror/nginx:2"))]),
         ["d.yaml -image: nginx:1.0", "d.yaml +image: nginx:2"]
@@ -70,7 +70,7 @@ fn a_part_that_no_entry_writes_goes_to_the_document() {
         edits(&files, &[("web", IMAGE, json!("mirror/nginx"))]),
         ["d.yaml -image: nginx:1.0", "d.yaml +image: nginx"]
     );
-    // Another name ends what the entry did, so the document says the tag as well.
+    // The entry does not match the new name, so the document gets the tag as well.
     let tagged = own("images:\n  - name: nginx\n    newTag: '3'\n");
     assert_eq!(
         edits(&tagged, &[("web", IMAGE, json!("caddy:3"))]),
@@ -184,7 +184,7 @@ fn what_a_base_says_is_overridden_in_the_overlay() {
             "kustomization.yaml +count: 4"
         ]
     );
-    // The base says no count for this one.
+    // The base sets no replica count for this object.
     assert_eq!(edits(&plain, &[("other", REPLICAS, json!(4))]).len(), 3);
     let both = |image: &str| [("web", IMAGE, json!(image)), ("other", IMAGE, json!(image))];
     assert_eq!(

@@ -1,4 +1,4 @@
-//! What a generator of the folder makes.
+//! Removal of generated objects.
 
 use super::*;
 
@@ -58,7 +58,7 @@ fn a_file_goes_with_the_last_entry_that_reads_it() {
     let last = ["app/kustomization.yaml", "-app/one.env", "-app/shared.txt"];
     assert_eq!(names(&removed.files), last);
 
-    // Both at once say the same as one after the other.
+    // Removing both at once gives the same files as removing one after the other.
     let both = ["ConfigMap one", "ConfigMap two"];
     let at_once = known.without(&both, known.generated(&both));
     let one_by_one = after.without(&["ConfigMap one"], removed);

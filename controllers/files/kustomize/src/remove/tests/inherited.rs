@@ -1,4 +1,4 @@
-//! What a base makes that is never written.
+//! Removal of objects that come from a read-only base.
 
 use super::*;
 
@@ -234,7 +234,7 @@ fn a_file_is_named_after_its_object_as_far_as_it_has_to_be() {
     expected.push("app/kustomization.yaml".to_owned());
     expected.sort();
     let at_once = known.without(&titles, known.inherited(&titles));
-    // What went before decides nothing.
+    // The file names do not depend on the order of removal.
     let mut after = Known::of(TWO);
     for title in titles.iter().rev() {
         let removed = after.inherited(&[title]);
@@ -295,7 +295,7 @@ fn what_is_there_already_stays() {
             "{other}"
         );
     }
-    // Its twin is exactly what is written, which only has to be listed, once.
+    // A file with exactly the patch's content is reused, and listed once.
     let known = there(PATCH);
     let removed = known.inherited(&["Deployment web"]);
     assert_eq!(names(&removed.files), ["app/kustomization.yaml"]);

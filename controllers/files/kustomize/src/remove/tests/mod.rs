@@ -1,5 +1,5 @@
-//! Objects go from folders and come back. Folders are written as archives: each file after a line such as
-//! `== app/kustomization.yaml`. What is built and may be written is `app`; what lies elsewhere is never written.
+//! Tests of removing and restoring objects. In a fixture, each file follows a line such as `== app/kustomization.yaml`.
+//! Only `app` is built and writable.
 
 mod generated;
 mod inherited;
@@ -11,7 +11,7 @@ use model::{FilesInMemory, FolderPath, IssueKind, Refusal, RefusalCode};
 use super::*;
 use crate::{Graph, Render, Rendered, build, graph};
 
-/// A folder with what is known of it.
+/// Files with their kustomization graph and the render of `app`.
 struct Known {
     files: FilesInMemory,
     graph: Graph,
@@ -85,7 +85,7 @@ impl Known {
         files
     }
 
-    /// Returns the folder without some objects, and proves that they are gone and everything else is as before.
+    /// Applies a removal and asserts that exactly these objects left the build.
     fn without(&self, titles: &[&str], removed: Removed) -> Self {
         assert_eq!(removed.refused, [], "{titles:?}");
         let after = Self::of_files(self.with(&removed.files));
@@ -111,7 +111,7 @@ fn titled(object: &Rendered) -> String {
     }
 }
 
-/// Returns the names of the files that change, with a minus before those that go.
+/// Returns the changed paths; deleted ones are prefixed with `-`.
 fn names(changes: &Changes) -> Vec<String> {
     let name = |(path, bytes): (&RepoPath, &Option<Vec<u8>>)| match bytes {
         Some(_) => path.to_string(),
@@ -120,7 +120,7 @@ fn names(changes: &Changes) -> Vec<String> {
     changes.iter().map(name).collect()
 }
 
-/// Says where a refusal points to and what it is: `path:line issue`.
+/// Formats a refusal as `path:line issue`.
 fn told(refusal: &Refusal) -> String {
     assert_eq!(refusal.code, RefusalCode::WriteBoundaryRefused);
     let at = refusal.at.as_ref().unwrap();

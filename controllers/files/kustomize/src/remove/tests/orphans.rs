@@ -1,4 +1,4 @@
-//! Entries that would be for nothing.
+//! Kustomization entries that match no object after a removal.
 
 use model::IssueKind;
 
@@ -58,7 +58,7 @@ kind: Deployment
 metadata: {name: own}
 ";
 
-/// Says which entries would be for nothing: `path:line what`.
+/// Returns the orphaned entries as `path:line name`.
 fn found(known: &Known, going: &[RemovedObject<'_>]) -> Vec<String> {
     let orphans = orphans(&known.render, &known.graph, &app(), going);
     let orphans = orphans.iter().map(|orphan| {
@@ -94,7 +94,7 @@ fn entries_for_nothing_else_are_found() {
         found(&known, &[RemovedObject::Patched(shop)]),
         [format!("{app}:8 shop")]
     );
-    // A patch comes behind all others, and behind the counts of what is below.
+    // A delete patch runs after the other patches and after nested `replicas:` entries.
     assert_eq!(
         found(&known, &[RemovedObject::Patched(own)]),
         [format!("{app}:12 own")]
@@ -155,7 +155,7 @@ fn a_patch_for_nothing_else_keeps_its_object() {
     );
     assert!(refusal.message.contains("app/own.yaml"), "{refusal}");
 
-    // Its twin has no such patch, and its counts go.
+    // Without that patch the removal is accepted and removes the `replicas:` entries.
     let twin = FOLDER.replace("  - path: own.yaml\n", "");
     let known = Known::of(&twin);
     let own = known.object("Deployment own");

@@ -1,4 +1,4 @@
-//! What a patch took away comes back.
+//! Restoring an object that a delete patch removed.
 
 use super::*;
 use crate::Cache;

@@ -1,4 +1,4 @@
-//! Which rung decides, and what it answers.
+//! Precedence of placement rules, and the resulting paths.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What a target may declare.
+//! Validation of `spec.placement`.
 
 use model::{RefusalCode, Sensitivity};
 use serde_json::json;

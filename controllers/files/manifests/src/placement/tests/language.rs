@@ -1,4 +1,4 @@
-//! What a template may say, and what it renders to.
+//! Syntax and rendering of placement templates.
 
 use serde_json::json;
 

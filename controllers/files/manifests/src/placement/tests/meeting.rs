@@ -1,4 +1,4 @@
-//! Who gets a path that several want.
+//! Several objects that are placed at the same path.
 
 use std::collections::BTreeMap;
 

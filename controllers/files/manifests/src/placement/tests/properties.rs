@@ -1,4 +1,4 @@
-//! What holds for any template and any object.
+//! Property tests over arbitrary templates and objects.
 
 use model::{FolderPath, ObjectName};
 use proptest::prelude::*;

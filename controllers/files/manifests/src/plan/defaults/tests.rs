@@ -13,7 +13,7 @@ fn served(group: &str, resource: &str, version: &str) -> ServedType {
     }
 }
 
-/// Returns what is known at a path, as the record writes paths.
+/// Returns the slot at a path in the syntax of `defaults.jsonl`.
 fn at<'a>(shape: &'a Shape, path: &str) -> Option<&'a Slot> {
     let (step, rest) = path.split_once('.').unwrap_or((path, ""));
     let slot = match step {

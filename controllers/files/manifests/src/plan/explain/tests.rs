@@ -10,7 +10,7 @@ use super::*;
 use crate::plan::{FileContent, Intent, Mode};
 use crate::preview;
 
-/// What an explanation says, in words.
+/// An explanation, formatted for assertions.
 struct Summary {
     supplier: String,
     differences: Vec<String>,
@@ -69,7 +69,7 @@ fn told(files: &FilesInMemory, explanation: &Explanation) -> Summary {
     }
 }
 
-/// Explains the one refused object; the plan is otherwise the preview, and the fix lands the object.
+/// Explains the only refusal. Asserts that the plan equals the preview and that the fix resolves the refusal.
 fn explained(files: &FilesInMemory, wish: &Arc<DesiredObject>, policy: &Policy) -> Summary {
     let desired_changes = [upsert(wish)];
     let mut outcome = plan(files, &desired_changes, policy, Mode::Explain);
@@ -88,7 +88,7 @@ fn explained(files: &FilesInMemory, wish: &Arc<DesiredObject>, policy: &Policy) 
     told
 }
 
-/// The lines of a diff that come or go.
+/// Returns the added and removed lines of a diff.
 fn changed(diff: &str) -> Vec<&str> {
     let lines = diff.lines().skip(2);
     lines.filter(|line| line.starts_with(['-', '+'])).collect()
@@ -179,7 +179,7 @@ fn a_document_that_cannot_be_edited_is_explained_with_the_lines_in_the_way() {
         told.action,
         format!("remove line {first} of live/x.yaml, which a later line overrides")
     );
-    // What cannot be read for certain is rewritten by a person only.
+    // No fix is offered for a value with an unknown tag.
     let tagged = document("app", "data:\n  a: !mine x\n");
     let files = super::super::tests::files(&[("live/x.yaml", &tagged)]);
     let told = explained(&files, &config_map("app", json!({"a": "2"})), &policy());
@@ -196,7 +196,7 @@ fn a_hidden_path_is_explained_with_the_pattern_that_hides_it() {
             2,
             &["+!/team-a/configmaps/app.yaml"][..],
         ),
-        // Nothing comes back from a folder that is hidden.
+        // A negated pattern cannot re-include a file in an ignored directory.
         ("# ours\nteam-a/\n", 2, &["-team-a/"][..]),
     ] {
         let files = files(&[("live/.gittargetignore", rules)]);
@@ -207,7 +207,7 @@ fn a_hidden_path_is_explained_with_the_pattern_that_hides_it() {
         );
         assert_eq!(changed(&told.diff), change);
     }
-    // What the pattern hides besides would refuse the folder.
+    // Removing the pattern would expose a file that refuses the folder.
     let files = files(&[
         ("live/.gittargetignore", "team-a/\n"),
         ("live/team-a/values.yaml", "a: 1\n"),
@@ -234,7 +234,7 @@ fn nothing_of_a_sensitive_object_is_told() {
             Some("true".to_owned())
         )
     );
-    // Nor is a fix shown in whose lines a secret of the same file stands.
+    // The diff of a fix is withheld if the file also contains a Secret.
     let beside = format!("{}---\n{text}", document("app", "data:\n  a: ${X}\n"));
     let files = super::super::tests::files(&[("live/s.yaml", &beside)]);
     let told = explained(&files, &config_map("app", json!({"a": "1"})), &policy());
@@ -330,7 +330,7 @@ fn only_the_mode_that_explains_does() {
         outcome.refusals().next().unwrap().code,
         RefusalCode::RenderDoesNotMatchLive
     );
-    // Nothing that a log may print holds a value.
+    // The `Debug` output, which may be logged, contains no value.
     assert!(!format!("{outcome:?}").contains("secret-value"));
 }
 

@@ -1,4 +1,4 @@
-//! Batches that want several things of one kustomization.
+//! Batches with several changes to one kustomization.
 
 use manifests::{Decision, Intent, Mode, PruneMode};
 use model::{IssueKind, TypeId};
@@ -10,7 +10,7 @@ const BUSY: &str = "namespace: demo\nresources:\n- web.yaml\n- all.yaml\nimages:
 
 const POD: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: once, namespace: demo}\nspec:\n  containers:\n  - name: a\n    image: busybox:2\n";
 
-/// Applies the intents in every order of a few and proves that the files are the same.
+/// Applies the intents in several orders and asserts that the resulting files are equal.
 fn shuffled(bed: &Bed, intents: &[Intent]) -> Bed {
     let mut first = bed.clone();
     first.apply(intents);
@@ -122,7 +122,7 @@ fn a_replay_on_another_tip_does_what_was_decided() {
     ];
     let outcome = bed.plan(&intents, Mode::Apply);
     let replay = [Intent::Replay(outcome.decided)];
-    // Somebody regroups the list, moves the file apart and pins by digest meanwhile.
+    // Meanwhile another commit splits the file and moves its documents into a nested kustomization.
     bed.remove("apps/all.yaml");
     bed.put("apps/more/a.yaml", &bare("a", "x"));
     bed.put("apps/more/b.yaml", &bare("b", "theirs"));

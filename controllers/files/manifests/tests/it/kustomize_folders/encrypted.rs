@@ -65,7 +65,7 @@ fn a_plain_secret_that_is_listed_is_replaced_with_its_entry() {
     );
     assert!(bed.text(ROOT).ends_with("\n- login.sops.yaml # secret\n"));
     assert_eq!(bed.find("apps/login.yaml"), None);
-    // A plain one beside others in one file.
+    // A plaintext Secret that shares its file with other documents.
     let mut bed = encrypted("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
     let all = format!("{}---\n{plain}", bed.text("apps/all.yaml"));
     bed.put("apps/all.yaml", &all);

@@ -1,5 +1,4 @@
-//! Kustomize folders as people write them: odd spellings, several documents and builds, namespaces, secrets, and
-//! batches that want several things of one kustomization.
+//! Planning in kustomize folders.
 
 #![allow(
     clippy::unwrap_used,
@@ -58,7 +57,7 @@ fn config(name: &str, value: &str) -> String {
     )
 }
 
-/// Its document where the kustomization gives the namespace.
+/// The same ConfigMap without `metadata.namespace`.
 fn bare(name: &str, value: &str) -> String {
     config(name, value).replace("  namespace: demo\n", "")
 }

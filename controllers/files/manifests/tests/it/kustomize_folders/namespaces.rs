@@ -1,4 +1,4 @@
-//! Who writes the namespace of what.
+//! When `metadata.namespace` is written in kustomize folders.
 
 use manifests::Decision;
 use model::IssueKind;
@@ -79,13 +79,13 @@ fn an_edit_brings_the_namespace_that_the_target_wants() {
         bed.mirror(&config("conf", "z"));
         assert_eq!(bed.text("apps/conf.yaml"), after);
     }
-    // Where the kustomization gives none, what is built changes with the document, and stands for the same object.
+    // Without `namespace:` in the kustomization, the rendered namespace changes but the object is the same.
     let text = format!("{}---\n{}", config("conf", "x"), config("more", "x"));
     let mut bed = named("resources: [conf.yaml]\n", Some(false)).with("apps/conf.yaml", &text);
     bed.mirror(&config("conf", "z"));
     let text = format!("{}---\n{}", bare("conf", "z"), config("more", "x"));
     assert_eq!(bed.text("apps/conf.yaml"), text);
-    // A patch that means the object without a namespace keeps the document from getting one, and no edit from landing.
+    // A patch that targets the object without a namespace prevents adding one, but not the edit.
     let root = "namespace: demo\nresources: [conf.yaml]\npatches: [{path: patch.yaml}]\n";
     let mut bed = named(root, Some(true))
         .with("apps/conf.yaml", &bare("conf", "x"))
@@ -95,7 +95,7 @@ fn an_edit_brings_the_namespace_that_the_target_wants() {
         );
     bed.mirror(&config("conf", "z\n  more: x"));
     assert_eq!(bed.text("apps/conf.yaml"), bare("conf", "z"));
-    // A value that an entry says leaves the document alone.
+    // Editing a `replicas:` entry leaves the document unchanged.
     let root = "namespace: demo\nresources: [web.yaml]\nreplicas: [{name: web, count: 1}]\n";
     let mut bed = named(root, Some(true)).with("apps/web.yaml", WEB);
     bed.mirror(&web(3, "nginx:1.0"));
@@ -128,7 +128,7 @@ fn objects_of_the_cluster_come_and_change_below_a_namespace() {
     bed.mirror(namespace);
     let other = bed.refused(&namespace.replace("name: demo", "name: shop"));
     assert_eq!(other.issue, Some(IssueKind::KustomizeRenderRefused));
-    // A kind of the cluster that kustomize does not know gets a namespace, which is none of the object's.
+    // Kustomize adds a namespace to cluster-scoped kinds that it does not know. That is not a difference.
     let flow = "apiVersion: flowcontrol.apiserver.k8s.io/v1\nkind: FlowSchema\nmetadata:\n  name: all\nspec:\n  matchingPrecedence: 100\n";
     bed.mirror(flow);
     assert!(bed.text(ROOT).ends_with("- flowschema-all.yaml\n"));
@@ -149,7 +149,7 @@ fn a_build_without_a_namespace_stands_for_the_only_one() {
     let outcome = bed.apply(&[crate::kustomize_folders::removal("a")]);
     assert!(matches!(decision(&outcome), Decision::Removed { .. }));
     assert_eq!(bed.text("apps/all.yaml"), bare("b", "x"));
-    // Unset, nobody knows which namespace is meant: the document is left alone, and the live object is refused.
+    // Without `serializeNamespace: false` the document's namespace is unknown, so the object is refused.
     let mut bed = folder("resources:\n- web.yaml\n- all.yaml\n");
     let outcome = bed.apply(&[bed.upsert(&web(2, "nginx:1.1"))]);
     assert!(matches!(decision(&outcome), Decision::Refused(_)));

@@ -93,7 +93,7 @@ fn an_overlay_over_a_base_elsewhere_gets_objects_of_its_own() {
 
 #[test]
 fn builds_elsewhere_keep_working() {
-    // Somebody else patches and counts what is in the folder.
+    // An overlay outside the folder patches one of its objects.
     let elsewhere = |bed: Bed, root: &str| {
         bed.with("prod/kustomization.yaml", root).with(
             "prod/patch.yaml",

@@ -3,7 +3,8 @@
 use crate::kustomize_folders::{ROOT, WEB, bare, config, folder, removal, web};
 use crate::support::changed_lines;
 
-/// Goes through a life: a new object comes, is changed, goes again, and an image and a count change.
+/// Creates, edits and removes an object, changes and restores an image and a replica count, and asserts that the files
+/// end up unchanged.
 fn lives(root: &str) {
     let mut bed = folder(root);
     let start = bed.clone();

@@ -1,4 +1,4 @@
-//! What lies under a kustomization and is not part of its build, and files that other builds share.
+//! Files that no build reads, and files that several builds share.
 
 use manifests::Mode;
 use model::IssueKind;

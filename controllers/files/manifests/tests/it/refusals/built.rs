@@ -1,4 +1,4 @@
-//! What refuses one object of a folder that is built with kustomize.
+//! Refusals of one object in a kustomize folder.
 
 use manifests::{Intent, Placement};
 use model::{IssueKind, RefusalCode, Sensitivity};
@@ -9,7 +9,7 @@ use crate::support::{Bed, id};
 const ROOT: &str = "apps/kustomization.yaml";
 const DOCUMENT: &str = "apps/conf.yaml";
 
-/// What a Deployment says that is live.
+/// The live Deployment.
 const WEB: &str = "\
 apiVersion: apps/v1
 kind: Deployment
@@ -45,13 +45,13 @@ fn overridden(reason: &'static str) -> Row {
     refused(IssueKind::KustomizeRenderRefused, reason)
 }
 
-/// The usual object as its document says it, which the build gives its namespace.
+/// The document of `CONF`, with its old value and without a namespace.
 fn document() -> String {
     let text = CONF.replace("two", "one");
     text.replace("  namespace: demo\n", "")
 }
 
-/// The folder with the usual object, whose kustomization says more than that.
+/// Sets up a folder with `CONF`; `more` is appended to its kustomization.
 fn conf(more: &str) -> impl Fn(&mut Bed) + use<> {
     let text = format!("namespace: demo\nresources:\n- conf.yaml\n{more}\n");
     move |bed| {
@@ -60,7 +60,7 @@ fn conf(more: &str) -> impl Fn(&mut Bed) + use<> {
     }
 }
 
-/// The folder with a Deployment, whose kustomization says more than that.
+/// Sets up a folder with a Deployment; `more` is appended to its kustomization.
 fn web(more: &str) -> impl Fn(&mut Bed) + use<> {
     let text = format!("namespace: demo\nresources:\n- web.yaml\n{more}\n");
     move |bed| {
@@ -85,7 +85,7 @@ fn generator(inputs: &str) -> impl Fn(&mut Bed) + use<> {
     }
 }
 
-/// Values that something else than a document supplies.
+/// Values supplied by patches, transformers and bases.
 fn supplied() -> Vec<Row> {
     let labelled = CONF
         .replace("two", "one")
@@ -314,7 +314,7 @@ fn generated() -> Vec<Row> {
     ]
 }
 
-/// Objects that go while something is only for them.
+/// Removals that would orphan a kustomization entry.
 fn removed() -> Vec<Row> {
     let two = |more: &str| {
         let text = format!("namespace: demo\nresources: [conf.yaml, web.yaml]\n{more}");
@@ -352,7 +352,7 @@ fn removed() -> Vec<Row> {
     ]
 }
 
-/// Texts that cannot be edited.
+/// Documents that cannot be edited.
 fn texts() -> Vec<Row> {
     let encrypted = "sops:\n  mac: ENC[AES256_GCM,data:x,iv:x,tag:x,type:str]\n";
     vec![
@@ -384,7 +384,7 @@ fn texts() -> Vec<Row> {
     ]
 }
 
-/// New objects without a place.
+/// New objects that cannot be placed.
 fn places() -> Vec<Row> {
     let roots = |bed: &mut Bed| {
         for folder in ["a", "b"] {

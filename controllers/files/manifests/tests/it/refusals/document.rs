@@ -1,4 +1,4 @@
-//! What refuses the edit of one document.
+//! Refusals of an edit to one document.
 
 use manifests::Intent;
 use model::{Collection, IssueKind, Namespace, RefusalCode, RefusalScope, Scope, Selector, TypeId};
@@ -23,7 +23,7 @@ fn boundary(reason: impl Into<String>) -> Row {
     .at(FILE)
 }
 
-/// The file with one part of the usual document written in another way.
+/// Writes the document of `CONF` with `part` replaced.
 fn written(part: &'static str, otherwise: &'static str) -> impl Fn(&mut Bed) {
     move |bed| {
         let text = CONF.replace("two", "one").replace(part, otherwise);
@@ -31,7 +31,7 @@ fn written(part: &'static str, otherwise: &'static str) -> impl Fn(&mut Bed) {
     }
 }
 
-/// What cannot be edited safely: the words that stand for the data, and the line that is named.
+/// YAML that cannot be edited safely: description, `data` lines, reported line and reported field.
 fn uneditable() -> Vec<Row> {
     let cases: [(&str, &str, &str, Option<&str>); 13] = [
         (

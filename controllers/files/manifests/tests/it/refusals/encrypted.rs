@@ -46,7 +46,7 @@ fn keys() -> Vec<Row> {
     ]
 }
 
-/// Cases of a `.sops.yaml` that cannot be followed; the twin names the target's own recipient.
+/// Unusable `.sops.yaml` files. The repair lists the target's recipient.
 fn configurations() -> Vec<Row> {
     let cases: [(&str, &str); 6] = [
         (
@@ -95,7 +95,7 @@ fn configurations() -> Vec<Row> {
         .collect()
 }
 
-/// Writes the file as it was before the object changed, with a key that is kept.
+/// Encrypts the Secret with its previous value and keeps the private key.
 fn encrypted_before(bed: &mut Bed) {
     with_key(bed);
     bed.mirror(&login("b2xk"));
@@ -110,7 +110,7 @@ fn written_otherwise(from: &'static str, to: &'static str) -> impl Fn(&mut Bed) 
     }
 }
 
-/// Cases of an encrypted file that cannot be kept; the twin is the file as sops leaves it.
+/// Encrypted files that cannot be updated. The repair encrypts the file again.
 fn files() -> Vec<Row> {
     let cases: [(&str, &str, &str); 13] = [
         (
@@ -236,7 +236,7 @@ fn mixed() -> Row {
     })
 }
 
-/// Writes the file as sops leaves it.
+/// Replaces the file with a valid encrypted one.
 fn encrypted_anew(bed: &mut Bed) {
     bed.remove(FILE);
     encrypted_before(bed);

@@ -1,4 +1,4 @@
-//! What refuses the whole folder.
+//! Refusals of a whole folder.
 
 use model::{FileEntry, IssueKind, RefusalCode};
 

@@ -1,4 +1,4 @@
-//! What refuses a folder for what its kustomizations say.
+//! Refusals of a folder for invalid or unsupported kustomization fields.
 
 use model::{FileEntry, IssueKind};
 
@@ -26,7 +26,7 @@ pub(crate) fn rows() -> Vec<Row> {
     parts.into_iter().flatten().collect()
 }
 
-/// A folder with one Deployment and one more ConfigMap, whose kustomization says more than that.
+/// Sets up a folder with a Deployment and a ConfigMap; `more` is appended to its kustomization.
 pub(crate) fn root(more: &str) -> impl Fn(&mut Bed) + use<> {
     let text = format!("namespace: demo\nresources:\n- web.yaml\n- other.yaml\n{more}\n");
     move |bed| {
@@ -36,7 +36,7 @@ pub(crate) fn root(more: &str) -> impl Fn(&mut Bed) + use<> {
     }
 }
 
-/// The usual object with a label, which the kustomization gives to all that it builds.
+/// `CONF` with the label that the kustomization adds.
 fn labelled(label: &str) -> String {
     CONF.replace("  name:", &format!("  labels: {{{label}}}\n  name:"))
 }
@@ -56,8 +56,7 @@ pub(crate) fn refused(feature: &str, reason: impl Into<String>) -> Row {
         .says(format!("{feature}: "))
 }
 
-/// A case in which one part of the kustomization is the reason: what it says more, where that is reported, and what
-/// it may say instead.
+/// A case from a refused and an accepted kustomization snippet, with the reported line and field.
 pub(crate) fn part(
     feature: &str,
     reason: &'static str,
@@ -72,7 +71,7 @@ pub(crate) fn part(
         .repaired(root(repaired))
 }
 
-/// Fields that are known and not modelled, by their own names. An empty one says nothing.
+/// Unsupported fields, which are accepted only when empty.
 fn fields() -> Vec<Row> {
     [
         ("crds", "[c.json]", "[]"),
@@ -90,7 +89,7 @@ fn fields() -> Vec<Row> {
     .collect()
 }
 
-/// Files that kustomize would not take for a kustomization.
+/// Invalid kustomization files.
 fn kustomizations() -> Vec<Row> {
     vec![
         part(
@@ -188,7 +187,7 @@ fn kustomizations() -> Vec<Row> {
     ]
 }
 
-/// Entries that mean nothing.
+/// Invalid `images:` and `replicas:` entries.
 fn entries() -> Vec<Row> {
     let image = |reason, texts, line, field| part("images", reason, texts, line, field);
     let count = |reason, texts, line, field| part("replicas", reason, texts, line, field);

@@ -1,9 +1,5 @@
-//! Every reason for which a folder, or an object in it, is refused: a case that triggers it, and beside it the
-//! smallest change that lets the same object land.
-//!
-//! `row` is the shape of a case and how it is judged; `folder`, `document`, `place` and `encrypted` are the cases of plain
-//! folders, `kustomize`, `unbuilt` and `built` those of folders that are built. A code that no case shows fails the
-//! test, unless it is the business of another part of the product.
+//! One case for each reason to refuse a folder or an object, with the smallest repair that gets it accepted. The test
+//! fails if a refusal code has no case and is not listed as tested elsewhere.
 
 #![allow(
     clippy::unwrap_used,
@@ -71,7 +67,7 @@ fn every_refusal_of_a_folder_has_its_case_and_an_accepted_twin() {
     }
 }
 
-/// Says where a code is at home that no folder is refused by. A new code has to be decided here.
+/// Names the tests that cover a code without a case here. The match is exhaustive on purpose.
 fn other_home_of_code(code: RefusalCode) -> Option<&'static str> {
     match code {
         RefusalCode::UnsupportedContent
@@ -100,7 +96,7 @@ fn other_home_of_code(code: RefusalCode) -> Option<&'static str> {
     }
 }
 
-/// Says where an issue is at home that no folder is refused by.
+/// Names the tests that cover an issue without a case here.
 fn other_home_of_issue(issue: IssueKind) -> Option<&'static str> {
     match issue {
         IssueKind::DuplicateIdentity
@@ -243,7 +239,7 @@ fn every_fault_of_a_declaration_has_its_case_and_an_accepted_twin() {
     }
 }
 
-/// A file that is larger than what is read cannot be made in memory, so the reader says it.
+/// A stub reader reports the file as too large, to avoid allocating it.
 #[test]
 fn a_file_that_is_too_large_is_refused_by_its_name() {
     struct Large<'a>(&'a model::FilesInMemory);
@@ -274,7 +270,7 @@ fn a_file_that_is_too_large_is_refused_by_its_name() {
     }
 }
 
-/// A folder beyond what is read, made of one content that is no text, so that nothing has to be parsed.
+/// All files share one blob that is not text, so nothing has to be parsed.
 #[test]
 fn a_folder_that_is_too_large_is_refused_by_its_largest_file() {
     for (count, accepted) in [(17, false), (15, true)] {

@@ -1,4 +1,4 @@
-//! What leaves a new document without a place.
+//! Refusals to place a new document.
 
 use manifests::Placement;
 use model::{IssueKind, RefusalCode, Sensitivity};

@@ -1,4 +1,4 @@
-//! One reason to refuse, with everything that is promised about it.
+//! A refusal test case and its assertions.
 
 use manifests::{Decision, FolderVerdict, Intent, Mode, Outcome};
 use model::{IssueKind, Refusal, RefusalCode, RefusalScope};
@@ -23,7 +23,7 @@ data:
 type Change = Box<dyn Fn(&mut Bed)>;
 type More = Box<dyn Fn() -> Intent>;
 
-/// A case and its twin.
+/// A setup that is refused, and a repair after which it is accepted.
 pub(crate) struct Row {
     pub(crate) reason: String,
     pub(crate) code: RefusalCode,
@@ -35,10 +35,10 @@ pub(crate) struct Row {
     also: Option<More>,
     file: Option<&'static str>,
     file_begins: Option<&'static str>,
-    /// Words that stand in the line that is named, and in no line before it.
+    /// A substring whose first occurrence is in the reported line.
     line: Option<&'static str>,
     field: Option<&'static str>,
-    /// How the message begins.
+    /// The prefix of the message.
     says: Option<String>,
 }
 
@@ -92,7 +92,7 @@ impl Row {
         Self { scope, ..self }
     }
 
-    /// What the repository and its target are like.
+    /// Sets up the repository and the target.
     pub(crate) fn given(self, given: impl Fn(&mut Bed) + 'static) -> Self {
         Self {
             given: Box::new(given),
@@ -100,7 +100,7 @@ impl Row {
         }
     }
 
-    /// The smallest change after which the object lands.
+    /// Sets the smallest change after which the object is accepted.
     pub(crate) fn repaired(self, repaired: impl Fn(&mut Bed) + 'static) -> Self {
         Self {
             repaired: Box::new(repaired),
@@ -108,7 +108,7 @@ impl Row {
         }
     }
 
-    /// The objects that are mirrored, instead of the usual one.
+    /// Sets the live objects. The default is `CONF`.
     pub(crate) fn live<const N: usize>(self, live: [&str; N]) -> Self {
         Self {
             live: live.map(str::to_owned).to_vec(),
@@ -116,7 +116,7 @@ impl Row {
         }
     }
 
-    /// What is asked for in the same batch.
+    /// Adds an intent to the batch.
     pub(crate) fn also(self, intent: impl Fn() -> Intent + 'static) -> Self {
         Self {
             also: Some(Box::new(intent)),
@@ -131,7 +131,7 @@ impl Row {
         }
     }
 
-    /// Where the file has a long name: how that begins.
+    /// Expects only a prefix of the reported path.
     pub(crate) fn at_part(self, start: &'static str) -> Self {
         Self {
             file_begins: Some(start),
@@ -160,7 +160,7 @@ impl Row {
         }
     }
 
-    /// Proves the case and its twin, and returns their line of the table.
+    /// Checks the refusal and the repair, and returns a line for the printed table.
     pub(crate) fn prove(&self) -> String {
         let mut bed = Bed::new();
         (self.given)(&mut bed);
@@ -213,7 +213,7 @@ impl Row {
         refusal
     }
 
-    /// Returns what refuses: the one issue of a refused folder, or the one refusal of an object.
+    /// Returns the only issue of a refused folder, or the only refusal of an object.
     fn only_refusal(&self, outcome: &Outcome) -> Refusal {
         let told: Vec<Refusal> = outcome.refusals().cloned().collect();
         match &outcome.folder {
@@ -234,7 +234,7 @@ impl Row {
                     panic!("{}: {told:#?}", self.reason);
                 };
                 assert!(refusal.object.is_some(), "{}", self.reason);
-                // Every other object of the batch lands.
+                // Every other object of the batch is written.
                 for decided in &outcome.decisions {
                     let lands = matches!(
                         decided.decision,

@@ -1,4 +1,4 @@
-//! What refuses a folder of which the kustomizations cannot be built.
+//! Refusals of a folder whose build fails.
 
 use model::FileEntry;
 
@@ -11,7 +11,7 @@ pub(crate) fn rows() -> Vec<Row> {
     parts.into_iter().flatten().collect()
 }
 
-/// Entries that lead somewhere else, or nowhere.
+/// Entries with missing, remote or unsupported inputs.
 fn references() -> Vec<Row> {
     const OPERATIONS: &str = "# first\n- op: replace\n  path: /kind\n  value: Secret\n";
     const PATCH: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: other}\n";
@@ -116,7 +116,7 @@ fn references() -> Vec<Row> {
     ]
 }
 
-/// What kustomize would not build.
+/// Folders that kustomize fails to build too.
 fn builds() -> Vec<Row> {
     const BASE: &str = "apps/base/kustomization.yaml";
     const PATCH: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: gone}\n";

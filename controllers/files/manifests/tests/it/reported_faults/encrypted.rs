@@ -134,7 +134,7 @@ fn a_file_that_mixes_encrypted_and_plain_documents_is_left_as_it_is() {
     bed.mirror(&login());
     let mixed = format!("{}---\n{}", bed.text(LOGIN), config_map("conf", "one"));
     bed.put(LOGIN, &mixed);
-    // Nothing to write, nothing to refuse.
+    // An unchanged object is not refused.
     assert_eq!(bed.mirror(&config_map("conf", "one")), Vec::<String>::new());
     for live in [
         secret("login", &[("password", PLAIN[2])]),
@@ -152,7 +152,7 @@ fn a_file_that_mixes_encrypted_and_plain_documents_is_left_as_it_is() {
     let outcome = bed.apply(&[removal("", "secrets", "login")]);
     assert!(matches!(decision(&outcome), Decision::Refused(_)));
     assert_eq!(bed.text(LOGIN), mixed);
-    // Without the plain document the file is what it was.
+    // Removing the plaintext document makes the file valid again.
     bed.apply(&[removal("", "configmaps", "conf")]);
     assert_eq!(bed.mirror(&login()), Vec::<String>::new());
 }
@@ -247,7 +247,7 @@ fn an_entry_of_keys_may_hold_several_with_comments_and_any_line_end() {
         let identities = Identities::parse(&text).unwrap();
         let recipients = identities.recipients();
         assert_eq!(recipients, [first.recipient(), second.recipient()].into());
-        // What is sealed for either of them is opened, and no other key gets into the file.
+        // A file encrypted for either key is decrypted, and no other recipient is added.
         let mut bed = Bed::new().encrypted_for(&second);
         bed.encryption.as_mut().unwrap().identities = std::sync::Arc::new(identities);
         bed.mirror(&login());
@@ -349,7 +349,7 @@ fn values_of_two_versions_are_refused_until_a_person_decides() {
         let remedy = "delete it so that it is written again";
         assert!(refusal.remedy.contains(remedy), "{refusal}");
     }
-    // A person asks for it: the file goes, and comes again from the cluster.
+    // After a user deletes the file, it is written again from the cluster.
     bed.encryption = Some(encryption(&key));
     bed.remove(LOGIN);
     bed.mirror(&login());
@@ -390,7 +390,7 @@ fn without_a_key_nothing_is_plain_nothing_goes_and_the_rest_is_written() {
     for path in bed.paths() {
         assert!(!PLAIN.iter().any(|plain| bed.text(&path).contains(plain)));
     }
-    // The key returns: what waited is written.
+    // Once the key is back, the refused Secrets are written.
     bed.encryption = Some(encryption(&key));
     let before = bed.clone();
     bed.apply(&intents);
@@ -533,7 +533,7 @@ fn a_token_of_a_secret_is_not_written_over_and_no_value_is_told() {
         let told = format!("{:?}", bed.plan(&[intent], Mode::Explain));
         assert!(told.contains("expected: Withheld, live: Withheld") && told.contains("fix: None"));
         assert!(!told.contains("HIDDEN") && !PLAIN.iter().any(|plain| told.contains(plain)));
-        // With both tokens literally live, the object lands.
+        // The object is written if the live values contain both tokens literally.
         bed.mirror(&live("${ENV}", "JHtISURERU59IQ=="));
     }
 }
@@ -640,7 +640,7 @@ fn a_rule_that_leaves_a_value_in_clear_is_refused_although_nothing_changed() {
     bed.encryption.as_mut().unwrap().fingerprint_key = None;
     let live = secret("login", &[("password", PLAIN[1])]);
     bed.mirror(&live);
-    // The code of a file is computed from its plaintext, so it still fits.
+    // The MAC is computed from the plaintext, so it is still valid.
     let text = bed.text(LOGIN);
     let line = text.lines().find(|line| line.contains("password")).unwrap();
     let clear = text

@@ -1,4 +1,4 @@
-//! What is left out of Git, and what is not.
+//! Objects and fields that are left out of Git.
 
 use manifests::{Decision, Mode, PruneMode};
 use model::{LeftOut, TypeId};
@@ -236,7 +236,7 @@ spec:
     ] {
         assert!(text.contains(kept), "{text}");
     }
-    // A stamp alone is no change, and one that a person committed stays the person's.
+    // Bookkeeping annotations are not a change, and one that a user committed is kept.
     let stamped = text.replace(
         "  annotations:\n",
         "  annotations:\n    kcp.io/cluster: mine\n",
@@ -409,7 +409,7 @@ fn what_belongs_to_another_object_is_left_out_with_its_owner() {
         };
         assert_eq!(named, format!("{owner}/web"));
     }
-    // An owner that does not control leaves the object the person's.
+    // An object with a non-controller owner is mirrored.
     let owned = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: demo, ownerReferences: [{apiVersion: v1, kind: Namespace, name: demo, uid: u}]}}";
     assert_lacks(&new_document(owned), &["owner"]);
 }

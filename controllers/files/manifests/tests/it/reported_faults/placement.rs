@@ -1,4 +1,4 @@
-//! Where documents go, and what else lies in the folder.
+//! Paths of new documents, and other files in the folder.
 
 use manifests::{Decision, Intent, Mode, Placement};
 use model::{IssueKind, RefusalCode, Sensitivity};
@@ -99,7 +99,7 @@ fn every_checkout_can_hold_the_names_of_new_files() {
             assert!(!device(part.split('.').next().unwrap()), "{path}");
         }
     }
-    // Each file gives its object's own name back, so it can be applied elsewhere.
+    // Each document contains the unescaped name.
     for name in names {
         let role = id_of_role(name);
         let outcome = bed.plan(&[bed.upsert(&cluster_role(name))], Mode::Apply);
@@ -284,11 +284,11 @@ fn two_namespaces_never_share_a_document_without_one() {
             assert!(refusal.message.contains(namespace), "{refusal}");
         }
     }
-    // One namespace alone is what the setting is for.
+    // A single source namespace is accepted.
     bed.mirror(&config_map("config", "shop", "x"));
     assert!(!bed.text(&bed.paths()[0]).contains("namespace"));
 
-    // The changes of two namespaces need not come together.
+    // The refusal also applies when the other namespace is not in the batch.
     let held = bed.text(&bed.paths()[0]).to_owned();
     for others in [Some("billing"), None] {
         let others = others.map(|name| model::Namespace::new(name).unwrap());

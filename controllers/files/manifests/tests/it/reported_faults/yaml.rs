@@ -133,7 +133,7 @@ fn a_block_that_changes_stays_a_block_of_its_style() {
     assert_eq!(lines, ["-    over two lines.", "+    over two long lines."]);
 }
 
-/// A live ConfigMap with one entry, as JSON so that no byte is in doubt.
+/// A live ConfigMap, as JSON so that its strings are exact.
 fn config_map(name: &str, data: &[(&str, &str)]) -> String {
     let data: serde_json::Map<String, Value> = data
         .iter()
@@ -186,19 +186,18 @@ fn what_no_block_can_hold_is_quoted_and_nothing_beside_it_changes() {
     assert_eq!(lines, ["-  b: \"x\\ry\\n\"", "+  b: \"x\\rz\\n\""]);
 }
 
-/// Text that one reader or another takes for a number, a time or something else.
+/// Strings that some YAML parsers read as numbers or times.
 const NUMBER_LIKE: [&str; 12] = [
     "007", "0o17", "0x1F", "1_000", "1e3", "12:30:45", ".5", "+1", "0362525", "-0", ".inf", "1.10",
 ];
 
-/// Text that a reader may take for a boolean or for nothing.
+/// Strings that some YAML parsers read as booleans or null.
 const WORD_LIKE: [&str; 16] = [
     "on", "off", "yes", "no", "y", "n", "Y", "N", "~", "", "null", "true", "False", "NO", "On",
     "Null",
 ];
 
-/// Proves that every value of `data` is quoted, so that no reader can take it for anything but text, and that an
-/// independent reader sees the texts of the cluster.
+/// Asserts that every value of `data` is quoted, and that our parser and `serde_yaml` both read it back.
 fn assert_text(file: &str, expected: &[(String, &str)]) {
     let lines: Vec<&str> = file.lines().collect();
     let data = lines.iter().position(|line| *line == "data:").unwrap();
@@ -238,7 +237,7 @@ fn digits_keep_their_quotes() {
     bed.mirror(&live_with(&wanted));
     assert_text(bed.text(CONF), &wanted);
 
-    // The same texts written over plain words, one after the other.
+    // The same strings as edits of unquoted values.
     let plain: String = wanted
         .iter()
         .map(|(key, _)| format!("  {key}: word\n"))
@@ -295,7 +294,7 @@ fn words_that_a_reader_takes_for_a_boolean_or_nothing_are_quoted_keys_too() {
     ] {
         assert!(text.contains(line), "{line:?} in\n{text}");
     }
-    // In a map that a person began, a new key gets them as well.
+    // New keys in an existing mapping are quoted too.
     let mut bed = Bed::new().with(
         CONF,
         "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: conf\n  namespace: demo\ndata:\n  a: b\n",

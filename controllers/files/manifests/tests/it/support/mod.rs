@@ -1,4 +1,4 @@
-//! A folder and a cluster to try things on: files by path, live objects as YAML, and what a plan makes of them.
+//! An in-memory repository and helpers for planning against it.
 #![allow(dead_code, reason = "each test program uses a part")]
 
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ use sops::{FingerprintKey, NewIdentity};
 /// The folder of every test.
 pub(crate) const FOLDER: &str = "apps";
 
-/// A repository with one folder, and how its target wants it.
+/// An in-memory repository with the policy of one target.
 #[derive(Clone)]
 pub(crate) struct Bed {
     pub(crate) files: FilesInMemory,
@@ -82,7 +82,7 @@ impl Bed {
         self
     }
 
-    /// Seals for the person, who also holds the private key.
+    /// Enables encryption for a key, with its private half available.
     pub(crate) fn encrypted_for(mut self, key: &NewIdentity) -> Self {
         self.encryption = Some(encryption(key));
         self
@@ -135,7 +135,7 @@ impl Bed {
         Intent::Upsert(self.desired(yaml))
     }
 
-    /// The whole collection of a namespace, as a snapshot tells it.
+    /// Returns a snapshot of one type in the namespace `demo`.
     pub(crate) fn sweep(
         &self,
         type_id: TypeId,
@@ -184,7 +184,7 @@ impl Bed {
         .unwrap()
     }
 
-    /// Plans and commits. A preview decides the same, and a second application changes nothing.
+    /// Plans and commits. Asserts that a preview makes the same decisions and that the plan is idempotent.
     pub(crate) fn apply(&mut self, intents: &[Intent]) -> Outcome {
         let preview = self.plan(intents, Mode::Preview);
         let outcome = self.plan(intents, Mode::Apply);
@@ -205,7 +205,7 @@ impl Bed {
         outcome
     }
 
-    /// Mirrors one live object and returns the lines that go and come, marked as in a diff.
+    /// Writes one live object and returns the changed lines. Asserts that it is not refused.
     pub(crate) fn mirror(&mut self, yaml: &str) -> Vec<String> {
         let before = self.clone();
         let intent = self.upsert(yaml);
@@ -215,7 +215,7 @@ impl Bed {
         changed_lines(&before, self)
     }
 
-    /// Mirrors one live object that is refused, and proves that no byte changed.
+    /// Asserts that a live object is refused and that no file changes.
     pub(crate) fn refused(&mut self, yaml: &str) -> Refusal {
         let before = self.clone();
         let intent = self.upsert(yaml);
@@ -229,7 +229,7 @@ impl Bed {
     }
 }
 
-/// Seals for the person, who also holds the private key; the operator has its fingerprint key.
+/// Returns settings with the key as recipient and identity, and a fixed fingerprint key.
 pub(crate) fn encryption(key: &NewIdentity) -> Encryption {
     Encryption {
         recipients: BTreeSet::from([key.recipient()]),
@@ -269,7 +269,7 @@ pub(crate) fn decision(outcome: &Outcome) -> &Decision {
     decision
 }
 
-/// Returns the lines that go and come between two states of all files, marked as in a diff.
+/// Returns the removed and added lines of all files, prefixed with `-` and `+`.
 pub(crate) fn changed_lines(before: &Bed, after: &Bed) -> Vec<String> {
     let paths: BTreeSet<String> = before.paths().into_iter().chain(after.paths()).collect();
     let mut lines = Vec::new();
@@ -292,7 +292,7 @@ pub(crate) fn changed_lines(before: &Bed, after: &Bed) -> Vec<String> {
     lines
 }
 
-/// Returns the line of a text that holds the words, counted from 1.
+/// Returns the 1-based number of the first line that contains `words`.
 pub(crate) fn line_of(text: &str, words: &str) -> u32 {
     let found = text.lines().position(|line| line.contains(words));
     u32::try_from(found.unwrap()).unwrap() + 1
