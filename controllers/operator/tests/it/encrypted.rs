@@ -191,7 +191,7 @@ fn a_plain_secret_in_git_is_replaced_by_an_encrypted_file() {
 }
 
 #[test]
-fn a_rule_above_the_folder_says_for_whom_a_new_file_is() {
+fn a_creation_rule_above_the_folder_sets_the_recipients() {
     let person = Person::new();
     let other = NewIdentity::generate().recipient().as_str().to_owned();
     let rule = format!("creation_rules:\n  - age: {},{other}\n", person.recipient);

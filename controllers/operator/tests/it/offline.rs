@@ -74,7 +74,7 @@ fn live(level: &str) -> String {
 }
 
 #[test]
-fn plan_prints_the_change_of_one_line_and_writes_it_only_when_told() {
+fn plan_prints_a_diff_and_writes_only_with_the_write_flag() {
     let dir = repository(&[("apps/x.yaml", APP), ("other/y.yaml", "a: 1\n")]);
     let words = ["plan", "--path", "apps", "--upsert", "-"];
     let output = run(dir.path(), &words, &live("debug"));
@@ -104,7 +104,7 @@ fn plan_prints_the_change_of_one_line_and_writes_it_only_when_told() {
 }
 
 #[test]
-fn plan_tells_programs_where_an_object_would_land() {
+fn plan_reports_the_path_of_a_new_object_as_json() {
     let dir = repository(&[]);
     let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
     let output = run(dir.path(), &words, &live("info"));
@@ -178,7 +178,7 @@ fn plan_removes_and_keeps_by_the_prune_mode() {
 }
 
 #[test]
-fn what_is_wrong_with_the_input_is_told_and_ends_with_2() {
+fn invalid_input_is_reported_with_exit_code_2() {
     let target = "kind: GitTarget\nspec: {path: apps, placement: {default: ../x.yaml}}\n";
     let dir = repository(&[("apps/x.yaml", APP), ("target.yaml", target)]);
     let cases: [(&[&str], &str); 8] = [
@@ -247,7 +247,7 @@ fn an_unknown_kind_is_refused_until_its_definition_is_given() {
 }
 
 #[test]
-fn analyze_judges_the_folder_and_finds_the_ones_that_would_do() {
+fn analyze_reports_issues_and_suggests_targets() {
     let dir = repository(&[
         ("staging/app.yaml", APP),
         ("production/app.yaml", APP),
@@ -316,7 +316,7 @@ fn line_with(text: &str, content: &str) -> usize {
 }
 
 #[test]
-fn plan_explains_a_refusal_down_to_the_line_and_the_change_that_lifts_it() {
+fn plan_explains_a_refusal_with_its_line_and_fix() {
     let templated = APP.replace("info #", "${LEVEL} #");
     let dir = repository(&[("apps/x.yaml", &templated)]);
     let words = ["plan", "--path", "apps", "--upsert", "-"];
@@ -362,7 +362,7 @@ fn plan_explains_a_refusal_down_to_the_line_and_the_change_that_lifts_it() {
 }
 
 #[test]
-fn plan_tells_nothing_of_a_secret() {
+fn plan_never_prints_secret_values() {
     let dir = repository(&[]);
     let secret = "{\"apiVersion\": \"v1\", \"kind\": \"Secret\", \"metadata\": {\"name\": \"s\", \"namespace\": \"team-a\"}, \"data\": {\"p\": \"aHVudGVyMg==\"}}";
     for held in [None, Some("apps/s.yaml")] {
@@ -457,7 +457,7 @@ fn wrong_input(dir: &Path, words: &[&str], input: &str) -> String {
 const ALWAYS: &str = "apiVersion: configbutler.ai/v1alpha3\nkind: GitTarget\nmetadata: {name: t}\nspec: {path: apps, prune: {mode: Always}}\n";
 
 #[test]
-fn what_is_absent_counts_from_a_complete_snapshot_only() {
+fn an_empty_or_partial_snapshot_file_is_rejected() {
     let dir = repository(&[("apps/x.yaml", APP), ("always.yaml", ALWAYS)]);
     let words = [
         "plan",
@@ -492,7 +492,7 @@ fn what_is_absent_counts_from_a_complete_snapshot_only() {
 }
 
 #[test]
-fn standard_input_is_named_once() {
+fn standard_input_can_be_used_only_once() {
     let dir = repository(&[("apps/x.yaml", APP), ("always.yaml", ALWAYS)]);
     let cases: [&[&str]; 4] = [
         &[
@@ -577,7 +577,7 @@ fn a_target_is_read_strictly() {
 }
 
 #[test]
-fn the_namespace_of_the_target_counts_where_documents_carry_none() {
+fn the_target_namespace_counts_as_a_source_namespace() {
     let bare = |namespace: &str| {
         format!(
             "kind: GitTarget\nmetadata: {{namespace: {namespace}}}\nspec: {{path: apps, serializeNamespace: false}}\n"
@@ -624,7 +624,7 @@ fn a_sensitive_type_that_does_not_exist_is_refused() {
 }
 
 #[test]
-fn what_is_never_mirrored_is_left_out() {
+fn excluded_kinds_are_left_out() {
     let lease = "apiVersion: coordination.k8s.io/v1\nkind: Lease\nmetadata: {name: l, namespace: a}\nspec: {}\n";
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: a}\nspec: {}\n";
     let save = "apiVersion: configbutler.ai/v1alpha3\nkind: CommitRequest\nmetadata: {name: s, namespace: a}\nspec: {}\n";
@@ -660,7 +660,7 @@ fn what_is_never_mirrored_is_left_out() {
 }
 
 #[test]
-fn what_is_no_object_with_a_name_is_wrong_input() {
+fn malformed_objects_are_rejected_as_invalid_input() {
     let dir = repository(&[]);
     let words = ["plan", "--path", "apps", "--upsert", "-"];
     for (given, wanted) in [
@@ -707,7 +707,7 @@ fn what_is_no_object_with_a_name_is_wrong_input() {
 }
 
 #[test]
-fn who_applies_an_object_is_told_by_name_and_the_object_by_kind() {
+fn an_object_of_another_applier_is_reported_with_that_applier() {
     let dir = repository(&[]);
     let object = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: c\n  namespace: ns\n  annotations: {argocd.argoproj.io/tracking-id: 'guestbook:/ConfigMap:ns/c'}\n";
     let words = [
@@ -728,7 +728,7 @@ fn who_applies_an_object_is_told_by_name_and_the_object_by_kind() {
 }
 
 #[test]
-fn a_name_of_any_length_is_written() {
+fn names_of_up_to_250_characters_are_written() {
     let dir = repository(&[]);
     let object = |name: &str| {
         format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: a}}\n")
@@ -754,7 +754,7 @@ fn issues(report: &Value) -> Vec<String> {
 }
 
 #[test]
-fn a_file_that_no_path_can_name_is_refused_by_its_name() {
+fn a_yaml_file_with_an_invalid_path_is_refused_by_name() {
     use std::os::unix::ffi::OsStrExt as _;
     let dir = repository(&[("apps/b/ok.txt", "")]);
     let apps = dir.path().join("apps");
@@ -797,7 +797,7 @@ fn a_file_that_no_path_can_name_is_refused_by_its_name() {
 }
 
 #[test]
-fn a_file_that_plan_writes_is_read_again() {
+fn plan_never_writes_a_file_above_the_read_limit() {
     let dir = repository(&[]);
     let object = |name: &str, size: usize| {
         let value = "x".repeat(size);
@@ -844,7 +844,7 @@ fn a_file_that_plan_writes_is_read_again() {
 }
 
 #[test]
-fn what_makes_a_file_no_manifest_is_told_where_it_stands() {
+fn analyze_reports_invalid_manifests_with_their_lines() {
     let head = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n";
     let encrypted = "apiVersion: ENC[AES256_GCM,data:a,type:str]\nkind: ENC[AES256_GCM,data:a,type:str]\nmetadata:\n  name: ENC[AES256_GCM,data:a,type:str]\nsops:\n  mac: x\n";
     let dir = repository(&[
@@ -890,7 +890,7 @@ fn what_makes_a_file_no_manifest_is_told_where_it_stands() {
 }
 
 #[test]
-fn a_pipe_is_no_link() {
+fn a_named_pipe_is_reported_as_a_foreign_file() {
     let dir = repository(&[]);
     let made = Command::new("/usr/bin/mkfifo")
         .arg(dir.path().join("x.yaml"))
@@ -905,7 +905,7 @@ fn a_pipe_is_no_link() {
 }
 
 #[test]
-fn what_belongs_to_git_itself_is_no_repository() {
+fn the_git_directory_is_rejected_as_a_repository() {
     let dir = repository(&[(".git/x/a.yaml", APP), ("work/.git", "gitdir: x\n")]);
     for inside in [".git", ".git/x"] {
         let words = ["plan", "--repository", inside, "--path", "x"];
@@ -920,7 +920,7 @@ fn what_belongs_to_git_itself_is_no_repository() {
 }
 
 #[test]
-fn the_removal_of_what_is_left_out_leaves_its_document() {
+fn removing_a_left_out_object_keeps_its_document() {
     let dir = repository(&[("apps/x.yaml", APP), ("apps/.gitkeep", "")]);
     let words = [
         "plan",
@@ -955,7 +955,7 @@ fn the_removal_of_what_is_left_out_leaves_its_document() {
 }
 
 #[test]
-fn a_live_object_without_its_managers_is_told() {
+fn plan_warns_about_missing_managed_fields() {
     let dir = repository(&[]);
     for (more, is_told) in [("", true), (", managedFields: []", false)] {
         let service = format!(
@@ -974,7 +974,7 @@ fn a_live_object_without_its_managers_is_told() {
 }
 
 #[test]
-fn a_snapshot_of_something_else_sweeps_nothing() {
+fn a_snapshot_with_objects_outside_its_collection_is_rejected() {
     let target = "kind: GitTarget\nspec: {path: apps, prune: {mode: Always}}\n";
     let dir = repository(&[("apps/x.yaml", APP), ("target", target)]);
     let words = "plan --target target --snapshot - --collection configmaps@team-a --write";
@@ -996,7 +996,7 @@ fn a_snapshot_of_something_else_sweeps_nothing() {
 }
 
 #[test]
-fn plan_takes_objects_of_json_one_after_the_other() {
+fn plan_reads_a_stream_of_json_objects() {
     let dir = repository(&[]);
     let both = live("info") + "\n" + &live("info").replace("\"app\"", "\"other\"");
     let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
@@ -1099,7 +1099,7 @@ fn a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_lands
 }
 
 #[test]
-fn a_patch_is_blamed_for_what_it_takes_out_of_the_form_that_is_written_and_for_nothing_else() {
+fn a_secret_key_is_refused_only_if_a_patch_removes_it_from_the_written_field() {
     let secret = |(metadata, content): (&str, &str)| {
         format!(
             "apiVersion: v1\nkind: Secret\nmetadata: {{name: db, namespace: team-a{metadata}}}\n{content}\n"
@@ -1182,7 +1182,7 @@ fn a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
 }
 
 #[test]
-fn a_file_on_which_the_parser_panics_is_refused_with_its_line_and_without_noise() {
+fn a_parser_panic_is_reported_as_a_refusal_with_its_line() {
     let broken = format!("{APP}paths: [\n  'so! ',\n  !tmp,\n  src]\nmore: 1\n");
     let dir = repository(&[("apps/x.yaml", &broken)]);
     let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
@@ -1225,7 +1225,7 @@ fn the_recipients_of_the_target_apply() {
 }
 
 #[test]
-fn an_object_that_is_there_and_left_out_keeps_its_document() {
+fn a_left_out_live_object_protects_its_document_from_removal() {
     let owner = "metadata:\n  ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: a, uid: u, controller: true}]\n";
     let dir = repository(&[("apps/x.yaml", APP), ("gone.yaml", APP)]);
     let words: Vec<_> = "plan --path apps --upsert - --remove gone.yaml -o json"

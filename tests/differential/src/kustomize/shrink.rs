@@ -63,7 +63,7 @@ mod tests {
     use crate::kustomize::archive;
 
     #[test]
-    fn what_does_not_matter_goes() {
+    fn irrelevant_files_and_blocks_are_removed() {
         let files = archive::files("== a\nx:\n  y: 1\n  z:\n  - 2\n  - 3\nw: 4\n== b\nq: 5\n");
         let shows = |files: &Files| -> Result<bool, Infallible> {
             Ok(archive::text(files).contains("- 3"))

@@ -22,36 +22,36 @@ fn an_image_goes_to_the_entry_that_supplies_it() -> Result<()> {
 }
 
 #[test]
-fn a_count_goes_to_the_entry_that_supplies_it() -> Result<()> {
+fn a_replica_count_is_written_to_the_entry_that_supplies_it() -> Result<()> {
     prove(&built::replicas())
 }
 
 #[test]
-fn a_generated_value_goes_to_what_the_generator_reads() -> Result<()> {
+fn a_generated_value_is_written_to_its_generator_input() -> Result<()> {
     prove(&built::generators())
 }
 
 #[test]
-fn what_is_context_is_never_written() -> Result<()> {
+fn bases_patches_and_transformers_are_not_edited() -> Result<()> {
     prove(&built::context())
 }
 
 #[test]
-fn a_namespace_is_written_where_none_is_given() -> Result<()> {
+fn a_namespace_is_written_unless_the_kustomization_sets_it() -> Result<()> {
     prove(&built::namespaces())
 }
 
 #[test]
-fn documents_come_and_go_with_the_lists_that_name_them() -> Result<()> {
+fn resources_entries_follow_created_and_removed_documents() -> Result<()> {
     prove(&built::listing())
 }
 
 #[test]
-fn what_has_no_document_goes_by_what_makes_it_or_by_a_patch() -> Result<()> {
+fn generated_and_inherited_objects_are_removed_and_restored() -> Result<()> {
     prove(&built::absence())
 }
 
 #[test]
-fn any_change_of_any_folder_is_built_to_what_is_live_or_refused() -> Result<()> {
+fn random_changes_build_to_the_live_objects_or_are_refused() -> Result<()> {
     prove(&built::mixed())
 }

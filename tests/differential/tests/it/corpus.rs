@@ -66,7 +66,7 @@ fn edits_of_every_file_of_the_pinned_tools_are_right_or_refused() {
 }
 
 #[test]
-fn noise_is_read_as_kubernetes_reads_it_or_not_at_all() {
+fn mutated_yaml_is_parsed_as_by_kubernetes_or_rejected() {
     let mut noise = Noise::new(SEED);
     let texts: Vec<Text> = (0..6000)
         .filter_map(|index| {
@@ -83,7 +83,7 @@ fn noise_is_read_as_kubernetes_reads_it_or_not_at_all() {
 }
 
 #[test]
-fn plain_scalars_mean_what_they_mean_to_kubernetes() {
+fn plain_scalars_resolve_as_in_kubernetes() {
     let mut rng = Rng::new(SEED);
     let texts: Vec<Text> = (0..20_000)
         .map(|index| {

@@ -73,12 +73,12 @@ fn fuzz(name: &str) {
 }
 
 #[test]
-fn noise_makes_the_parser_neither_panic_nor_contradict_itself() {
+fn the_parser_is_consistent_and_never_panics() {
     fuzz("parser");
 }
 
 #[test]
-fn noise_is_edited_right_or_not_at_all() {
+fn edits_of_random_input_are_correct_or_refused() {
     fuzz("patcher");
 }
 
@@ -88,12 +88,12 @@ fn any_value_reads_back_from_its_canonical_text() {
 }
 
 #[test]
-fn noise_makes_a_template_print_what_it_says_or_nothing() {
+fn templates_render_deterministically_within_the_size_limit() {
     fuzz("wording");
 }
 
 #[test]
-fn what_failed_once_never_fails_again() {
+fn saved_failing_inputs_pass() {
     quieten_the_parser();
     for (name, target) in TARGETS {
         for file in fs::read_dir(regressions(name)).unwrap() {

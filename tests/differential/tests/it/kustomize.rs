@@ -36,7 +36,7 @@ const GENERATORS_REFUSED: [&str; 3] = [
 ];
 
 #[test]
-fn folders_written_by_hand_build_to_what_they_say() -> Result<()> {
+fn fixed_folders_give_their_expected_result() -> Result<()> {
     let cases = cases()?;
     let folders = || cases.iter().map(|case| (&case.files, case.folder.as_str()));
     let followed = Oracle::start(Version::Followed)?.build(folders())?;
@@ -69,7 +69,7 @@ fn folders_written_by_hand_build_to_what_they_say() -> Result<()> {
 }
 
 #[test]
-fn it_is_known_what_builds_only_without_restrictions() -> Result<()> {
+fn load_restriction_violations_match_kustomize() -> Result<()> {
     let cases: Vec<Case> = cases()?
         .into_iter()
         .filter(|case| case.mark == Mark::Equal)
@@ -87,7 +87,7 @@ fn it_is_known_what_builds_only_without_restrictions() -> Result<()> {
 }
 
 #[test]
-fn every_combination_builds_to_the_same() -> Result<()> {
+fn feature_combinations_render_as_in_kustomize() -> Result<()> {
     for (what, folders, refused) in [
         ("namespaces", matrix::namespaces(), [].as_slice()),
         ("images", matrix::images(), &[]),
@@ -102,7 +102,7 @@ fn every_combination_builds_to_the_same() -> Result<()> {
 }
 
 #[test]
-fn made_up_repositories_build_to_the_same() -> Result<()> {
+fn random_repositories_render_as_in_kustomize() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let repositories: Vec<Files> = (0..effort.cases).map(|_| repository(&mut rng)).collect();
@@ -124,7 +124,7 @@ fn made_up_repositories_build_to_the_same() -> Result<()> {
 }
 
 #[test]
-fn another_input_changes_exactly_what_it_supplies() -> Result<()> {
+fn mutating_an_input_of_a_random_folder_changes_only_the_values_it_supplies() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let mut changes = Vec::new();
@@ -149,7 +149,7 @@ fn another_input_changes_exactly_what_it_supplies() -> Result<()> {
 }
 
 #[test]
-fn every_input_of_a_folder_written_by_hand_changes_exactly_what_it_supplies() -> Result<()> {
+fn mutating_an_input_of_a_fixed_folder_changes_only_the_values_it_supplies() -> Result<()> {
     let mut changes = Vec::new();
     for case in cases()? {
         // Another label may be selected by another patch.
@@ -171,7 +171,7 @@ fn every_input_of_a_folder_written_by_hand_changes_exactly_what_it_supplies() ->
 }
 
 #[test]
-fn a_folder_builds_to_what_its_objects_became_or_stays() -> Result<()> {
+fn an_edited_folder_builds_to_the_live_objects_or_is_unchanged() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let mut lives = Vec::new();
@@ -316,7 +316,7 @@ fn no_edit_changes_an_object_that_is_not_rendered() -> Result<()> {
 }
 
 #[test]
-fn an_object_leaves_a_folder_and_comes_back_and_nothing_else_moves() -> Result<()> {
+fn remove_and_restore_leave_other_objects_unchanged_in_fixed_folders() -> Result<()> {
     let mut played = Vec::new();
     for removal in removals()? {
         match removal.play() {
@@ -330,7 +330,7 @@ fn an_object_leaves_a_folder_and_comes_back_and_nothing_else_moves() -> Result<(
 }
 
 #[test]
-fn an_object_of_a_made_up_folder_leaves_it_and_comes_back() -> Result<()> {
+fn remove_and_restore_leave_other_objects_unchanged_in_random_folders() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
     let mut played = Vec::new();

@@ -21,22 +21,22 @@ fn an_object_with_a_document_is_edited_in_it() -> Result<()> {
 }
 
 #[test]
-fn a_new_object_gets_the_path_that_the_ladder_gives() -> Result<()> {
+fn a_new_object_is_placed_by_rule_precedence() -> Result<()> {
     prove(&rows::placing())
 }
 
 #[test]
-fn a_template_gives_the_path_that_it_says() -> Result<()> {
+fn templates_render_the_expected_paths() -> Result<()> {
     prove(&rows::templates())
 }
 
 #[test]
-fn documents_carry_their_namespace_as_the_target_says() -> Result<()> {
+fn documents_follow_serialize_namespace() -> Result<()> {
     prove(&rows::namespaces())
 }
 
 #[test]
-fn documents_go_as_the_prune_mode_says() -> Result<()> {
+fn removals_follow_the_prune_mode() -> Result<()> {
     prove(&rows::deleting())
 }
 
@@ -46,26 +46,26 @@ fn a_file_of_several_documents_is_edited_document_by_document() -> Result<()> {
 }
 
 #[test]
-fn what_an_applier_fills_in_is_not_overwritten() -> Result<()> {
+fn substitution_tokens_are_not_overwritten() -> Result<()> {
     prove(&rows::tokens())
 }
 
 #[test]
-fn what_is_sensitive_is_encrypted_or_refused() -> Result<()> {
+fn new_secrets_are_encrypted_or_refused() -> Result<()> {
     prove(&rows::encrypted_and_new())
 }
 
 #[test]
-fn what_is_encrypted_is_written_where_it_is() -> Result<()> {
+fn encrypted_documents_are_updated_in_place() -> Result<()> {
     prove(&rows::encrypted_and_held())
 }
 
 #[test]
-fn what_a_person_wrote_stays_as_it_was_written() -> Result<()> {
+fn edits_preserve_yaml_style() -> Result<()> {
     prove(&rows::style())
 }
 
 #[test]
-fn what_was_decided_is_done_again_on_a_newer_tip() -> Result<()> {
+fn decided_actions_are_replayed_on_a_newer_tip() -> Result<()> {
     prove(&rows::repeating())
 }

@@ -13,7 +13,7 @@ fn every_vector_gives_its_exact_bytes() {
 }
 
 #[test]
-fn a_vector_without_a_place_for_its_change_is_bad_and_not_refused() {
+fn a_vector_with_a_missing_path_is_an_error() {
     let text =
         r#"[{"name": "x", "before": "a: 1\n", "op": "delete", "path": ["b"], "after": null}]"#;
     assert!(vectors::parse(text).unwrap()[0].run().is_err());

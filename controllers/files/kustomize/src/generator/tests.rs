@@ -130,7 +130,7 @@ fn an_entrys_own_options_win() {
 }
 
 #[test]
-fn what_kustomize_does_not_read_is_an_error() {
+fn invalid_generator_inputs_are_errors() {
     let repeated = |key: &str| GeneratorProblem::RepeatedKey(key.to_owned());
     let literal = |text: &str| GeneratorProblem::Source(SourceProblem::Literal(text.to_owned()));
     let file = |spec: &str| GeneratorProblem::Source(SourceProblem::File(spec.to_owned()));
@@ -185,7 +185,7 @@ fn a_literal_keeps_its_quotes() {
 }
 
 #[test]
-fn a_line_is_changed_in_its_place() {
+fn an_env_line_edit_keeps_the_other_bytes() {
     let file = "\u{feff}# heading\r\n  A=1\r\nB = two \r\nC\r\n";
     let changed = |key: &str, value: &str| {
         let lines = lines(file.as_bytes()).unwrap();
@@ -200,7 +200,7 @@ fn a_line_is_changed_in_its_place() {
 }
 
 #[test]
-fn what_a_line_cannot_say_is_not_written() {
+fn unrepresentable_keys_and_values_are_not_written() {
     let with_value = |content: &[u8], value| env_with_value(content, 0, value);
     assert_eq!(with_value(b"A=1\n", "two\nlines"), None);
     assert_eq!(with_value(b"A=1\n", "carriage return\r"), None);
@@ -219,7 +219,7 @@ fn what_a_line_cannot_say_is_not_written() {
 }
 
 #[test]
-fn a_line_is_taken_out() {
+fn removing_an_env_line_keeps_comments_and_the_bom() {
     assert_eq!(
         env_without(b"A=1\n# kept\nB=2", 11),
         Some(b"A=1\n# kept\n".to_vec())
@@ -233,7 +233,7 @@ fn a_line_is_taken_out() {
 }
 
 #[test]
-fn a_new_line_ends_as_the_others_do() {
+fn a_new_env_line_uses_the_line_ending_of_the_file() {
     let cases: [(&[u8], &[u8]); 4] = [
         (b"", b"B=2\n"),
         (b"A=1\n", b"A=1\nB=2\n"),

@@ -169,7 +169,7 @@ fn custom_kinds_merge_mappings_and_replace_lists() {
 }
 
 #[test]
-fn an_object_inside_another_one_is_merged_as_what_it_says_it_is() {
+fn an_embedded_object_is_merged_by_its_own_kind() {
     let inner = |containers: Value| {
         let pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {"containers": containers}});
         json!({"embedded": pod})
@@ -183,7 +183,7 @@ fn an_object_inside_another_one_is_merged_as_what_it_says_it_is() {
 }
 
 #[test]
-fn what_a_patch_wrote_names_the_patch() {
+fn patched_values_have_the_patch_as_supplier() {
     let base = json!({"spec": {"replicas": 1, "paused": true}, "metadata": {"labels": {"a": "b"}}});
     let patch = json!({"spec": {"replicas": 1, "minReadySeconds": 5}});
     let object = merged(DEPLOYMENT, base, patch, &NoTexts).unwrap();
@@ -203,7 +203,7 @@ fn what_a_patch_wrote_names_the_patch() {
 }
 
 #[test]
-fn an_object_keeps_what_it_is_called() {
+fn a_patch_does_not_change_the_namespace() {
     let base = json!({"metadata": {"namespace": "one"}});
     let patch = json!({"metadata": {"namespace": "two", "labels": {"a": "b"}}});
     let object = merged(WIDGET, base, patch.clone(), &NoTexts).unwrap();
@@ -228,7 +228,7 @@ fn an_object_is_deleted_as_a_whole() {
 }
 
 #[test]
-fn a_number_over_quoted_text_is_text() {
+fn a_number_patched_over_a_quoted_string_stays_a_string() {
     let number = |texts: &dyn Texts| {
         let base = json!({"data": {"a": "80"}});
         let object = merged(("v1", "ConfigMap"), base, json!({"data": {"a": 81}}), texts);
@@ -246,7 +246,7 @@ fn a_number_over_quoted_text_is_text() {
 }
 
 #[test]
-fn a_text_that_begins_with_a_tab_takes_the_place_of_no_block() {
+fn a_leading_tab_cannot_replace_a_block_scalar() {
     let merged = |document| {
         let patch = "";
         let texts = Spelled { document, patch };
@@ -260,7 +260,7 @@ fn a_text_that_begins_with_a_tab_takes_the_place_of_no_block() {
 }
 
 #[test]
-fn a_null_that_is_written_as_nothing_goes_with_any_patch() {
+fn any_patch_drops_implicit_nulls() {
     let nulls = |document| {
         let patch = "";
         let texts = Spelled { document, patch };
@@ -272,7 +272,7 @@ fn a_null_that_is_written_as_nothing_goes_with_any_patch() {
 }
 
 #[test]
-fn what_kustomize_would_write_into_the_object_is_refused() {
+fn unsupported_patch_directives_are_refused() {
     let key = "$setElementOrder/containers";
     let cases = [
         (DEPLOYMENT, pod(json!({key: [{"name": "a"}]})), key),
@@ -303,7 +303,7 @@ fn what_kustomize_would_write_into_the_object_is_refused() {
 }
 
 #[test]
-fn what_cannot_be_merged_says_where() {
+fn merge_errors_name_the_field_path() {
     let error = spec(WIDGET, json!({"a": {"b": 1}}), json!({"a": {"b": [1]}})).unwrap_err();
     assert_eq!(error.path, "spec.a.b");
     assert_eq!(

@@ -5,7 +5,7 @@ use model::Actor;
 use super::*;
 
 #[test]
-fn every_field_that_is_not_modelled_is_refused_by_its_own_name() {
+fn unsupported_fields_are_refused_by_name() {
     for (field, value) in [
         ("buildMetadata", "[managedByLabel]"),
         ("crds", "[c.json]"),
@@ -32,7 +32,7 @@ fn every_field_that_is_not_modelled_is_refused_by_its_own_name() {
 }
 
 #[test]
-fn a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
+fn an_invalid_kustomization_is_refused_at_its_line() {
     for (text, line) in [
         ("", ""),
         ("# nothing\n", ""),
@@ -70,7 +70,7 @@ fn a_file_that_kustomize_would_not_read_is_refused_at_its_line() {
 }
 
 #[test]
-fn entries_without_a_meaning_are_refused() {
+fn invalid_image_replicas_and_patch_entries_are_refused() {
     for (text, expected) in [
         ("images: [{name: nginx, newTag: 1}]", "images"),
         ("images: [{name: nginx, newName: on}]", "images"),
@@ -125,7 +125,7 @@ fn operations_that_change_the_kind_are_refused() {
 }
 
 #[test]
-fn the_least_able_is_asked_for_all_of_a_file() {
+fn one_unfixable_issue_marks_all_issues_of_the_file_unfixable() {
     let text = "resources: [1]\ncrds: [x]\nimages: [{newTag: 1}]\n";
     let issues = refused(&[("app/kustomization.yaml", text)], "app");
     assert_eq!(
@@ -170,7 +170,7 @@ fn a_remote_component_and_an_address_that_kustomize_cannot_fetch_are_refused() {
 }
 
 #[test]
-fn all_three_names_are_read_and_two_of_them_refused() {
+fn each_kustomization_file_name_is_read_but_two_at_once_are_refused() {
     for name in ["kustomization.yaml", "kustomization.yml", "Kustomization"] {
         let path = format!("app/{name}");
         let files = [

@@ -34,7 +34,7 @@ fn files(kustomization: &str) -> Vec<(&str, &str)> {
 }
 
 #[test]
-fn generated_objects_come_behind_resources_and_are_changed_like_them() {
+fn generated_objects_follow_resources_and_are_transformed() {
     let objects = objects(&files(GENERATOR));
     assert_eq!(objects.len(), 3);
     assert_eq!(
@@ -60,7 +60,7 @@ fn generated_objects_come_behind_resources_and_are_changed_like_them() {
 }
 
 #[test]
-fn what_generates_nothing_is_refused_at_its_place() {
+fn an_invalid_generator_is_refused_at_its_line() {
     for (from, to, expected) in [
         (
             "literals: [a=1]",

@@ -55,7 +55,7 @@ fn only_what_a_build_reaches_is_read() {
 }
 
 #[test]
-fn a_graph_knows_what_is_built_and_what_that_reads() {
+fn the_graph_lists_roots_and_their_bases() {
     let graph = graph_of(&LAYERS, "apps");
     let below = folder("apps");
     assert_eq!(graph.roots(&below), [&folder("apps/x")]);
@@ -67,7 +67,7 @@ fn a_graph_knows_what_is_built_and_what_that_reads() {
 }
 
 #[test]
-fn files_that_argo_cd_would_not_read_are_known() {
+fn files_outside_the_load_restrictions_are_listed() {
     let files = [
         (
             "app/kustomization.yaml",
@@ -99,7 +99,7 @@ fn files_that_argo_cd_would_not_read_are_known() {
 }
 
 #[test]
-fn a_circle_is_reported_at_one_file_wherever_one_starts() {
+fn a_cycle_is_reported_at_the_same_file_from_every_root() {
     let circle = [
         ("a/kustomization.yaml", "resources:\n- ../b\n"),
         ("b/kustomization.yaml", "namespace: x\nresources: [../c]\n"),
@@ -140,7 +140,7 @@ fn a_circle_is_reported_at_one_file_wherever_one_starts() {
 }
 
 #[test]
-fn what_stands_outside_is_named_as_the_overlay_spells_it() {
+fn issues_in_a_base_use_the_path_relative_to_the_overlay() {
     let mut files = LAYERS;
     files[2].1 = "resources: [d.yaml]\ncrds: [x]\n";
     let issues = refused(&files, "apps/x");
@@ -213,7 +213,7 @@ impl Contents for Broken {
 }
 
 #[test]
-fn a_panic_refuses_and_what_cannot_be_read_is_tried_again() {
+fn a_read_error_is_retryable_and_a_panic_is_a_refusal() {
     let files = repository(&LAYERS);
     let broken = Broken(AtomicUsize::new(0));
     let tree = FileTree {
@@ -231,7 +231,7 @@ fn a_panic_refuses_and_what_cannot_be_read_is_tried_again() {
 }
 
 #[test]
-fn what_stays_the_same_is_parsed_once() {
+fn unchanged_files_are_parsed_once() {
     /// Counts reads.
     struct Counting<'f>(&'f FilesInMemory, AtomicUsize);
     impl Contents for Counting<'_> {

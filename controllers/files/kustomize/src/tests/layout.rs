@@ -69,7 +69,7 @@ fn a_folder_is_plain_a_root_an_overlay_or_covers_several_roots() {
 }
 
 #[test]
-fn a_root_reached_through_nested_bases_inside_the_folder_is_one() {
+fn nested_bases_inside_the_folder_count_as_one_root() {
     let files = [
         ("app/live/kustomization.yaml", "resources: [middle]\n"),
         ("app/live/middle/kustomization.yaml", "resources: [base]\n"),
@@ -83,7 +83,7 @@ fn a_root_reached_through_nested_bases_inside_the_folder_is_one() {
 }
 
 #[test]
-fn bases_are_spelled_as_the_root_spells_them_or_reaches_them() {
+fn base_paths_are_relative_to_the_root() {
     let files = [
         (
             "a/b/kustomization.yaml",
@@ -120,7 +120,7 @@ fn bases_are_spelled_as_the_root_spells_them_or_reaches_them() {
 }
 
 #[test]
-fn what_only_patches_and_generators_read_is_no_base() {
+fn patch_and_generator_inputs_are_not_bases() {
     let files = [
         (
             "a/kustomization.yaml",

@@ -9,7 +9,7 @@ fn data(text: &str) -> Value {
 }
 
 #[test]
-fn values_are_what_kustomize_reads() {
+fn scalars_tags_and_aliases_resolve_as_in_kustomize() {
     for (text, expected) in [
         (
             "data: {k: yes, l: 0777, m: 2024-01-01, n: ~}\n",
@@ -33,7 +33,7 @@ fn values_are_what_kustomize_reads() {
 }
 
 #[test]
-fn annotations_are_texts_as_they_are_written() {
+fn annotation_values_keep_their_source_text() {
     let with = |annotations: &str| {
         let text = format!("{CONFIG_MAP}  annotations: {annotations}\n");
         of_one("", &text)[0]["metadata"].clone()
@@ -47,7 +47,7 @@ fn annotations_are_texts_as_they_are_written() {
 }
 
 #[test]
-fn lists_are_taken_apart_and_come_last() {
+fn list_items_are_flattened_and_come_last() {
     let text = "apiVersion: v1
 kind: ConfigMapList
 items:
@@ -70,7 +70,7 @@ items:
 }
 
 #[test]
-fn what_is_local_takes_part_and_is_left_out() {
+fn local_config_objects_are_left_out() {
     let text = format!(
         "{CONFIG_MAP}  annotations: {{config.kubernetes.io/local-config: 'true'}}\n---\n{}  annotations: {{config.kubernetes.io/local-config: 'false'}}\n",
         CONFIG_MAP.replace(": c", ": d")
@@ -81,7 +81,7 @@ fn what_is_local_takes_part_and_is_left_out() {
 }
 
 #[test]
-fn what_kustomize_would_not_build_is_refused_at_its_place() {
+fn invalid_resources_are_refused_at_their_line() {
     for (text, line) in [
         ("a: [\n", 2),
         ("abc\n", 1),
@@ -128,7 +128,7 @@ fn what_kustomize_would_not_build_is_refused_at_its_place() {
 }
 
 #[test]
-fn an_object_that_is_there_twice_is_refused() {
+fn a_duplicate_object_is_refused() {
     let twice = format!("{CONFIG_MAP}---\n{CONFIG_MAP}  namespace: default\n");
     assert_eq!(
         refused_one("", &twice),
@@ -160,7 +160,7 @@ fn an_object_that_is_there_twice_is_refused() {
 
 /// Kustomize serializes each object once while loading it, so YAML style can affect values.
 #[test]
-fn how_a_value_is_written_shows_in_three_places() {
+fn yaml_style_affects_values_as_in_kustomize() {
     assert_eq!(
         data("data: {a: , b, c: ~}\n"),
         json!({"a": "", "b": "", "c": null})

@@ -131,7 +131,7 @@ fn a_patch_names_an_object_as_it_was_before_the_namespace_of_its_own_kustomizati
 }
 
 #[test]
-fn a_patch_with_a_target_takes_labels_for_texts() {
+fn a_targeted_patch_reads_label_values_as_strings() {
     let text = format!("{CONFIG_MAP}  labels: {{app: a, b: c}}\n");
     let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c, labels: {app: ~, n: 0777}}\n";
     let labels = |entry: &str| {
@@ -152,7 +152,7 @@ fn a_patch_with_a_target_takes_labels_for_texts() {
 
 /// Fields set by one label transformer share a node, so the last patched value applies to all.
 #[test]
-fn of_what_is_tied_together_the_last_change_counts() {
+fn the_last_patched_value_of_a_common_label_wins() {
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, labels: {app: b}}\nspec: {template: {metadata: {labels: {app: c}}}}\n";
     let objects = objects(&[
         (
@@ -174,7 +174,7 @@ fn of_what_is_tied_together_the_last_change_counts() {
 }
 
 #[test]
-fn a_patch_with_a_target_is_read_in_the_version_that_it_lies_over() {
+fn a_targeted_patch_uses_the_merge_keys_of_its_target() {
     let containers = |api_version: &str| {
         let text = DEPLOYMENT.replace("apps/v1", api_version);
         let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: x}\nspec: {template: {spec: {containers: [{name: side}]}}}\n";

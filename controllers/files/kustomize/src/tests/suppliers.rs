@@ -54,7 +54,7 @@ fn told_of(files: &[(&str, &str)], render: &Render, node: &Node) -> String {
 const IMAGE: [&str; 6] = ["spec", "template", "spec", "containers", "0", "image"];
 
 #[test]
-fn the_entry_that_wrote_last_supplied_it() {
+fn the_supplier_is_the_last_input_that_set_the_value() {
     let with = |overlay: &'static str, base: &'static str| {
         [
             ("base/kustomization.yml", base),
@@ -181,7 +181,7 @@ fn the_entry_that_wrote_last_supplied_it() {
 }
 
 #[test]
-fn places_count_from_the_start_of_the_file() {
+fn supplier_offsets_count_the_bom_and_follow_aliases() {
     let marked = format!("\u{feff}# é\n{CONFIG_MAP}x: &a {{b: c}}\ndata:\n  k: *a\n");
     let files = [
         (
@@ -199,7 +199,7 @@ fn places_count_from_the_start_of_the_file() {
 }
 
 #[test]
-fn every_object_knows_where_it_came_from() {
+fn objects_record_their_file_index_and_original_namespace() {
     let two = format!(
         "---\n{CONFIG_MAP}---\n# between\n---\n{}",
         CONFIG_MAP.replace(": c", ": d")
@@ -244,7 +244,7 @@ fn every_object_knows_where_it_came_from() {
 }
 
 #[test]
-fn a_reference_is_supplied_by_what_it_follows() {
+fn a_rewritten_subject_namespace_is_supplied_by_the_kustomization() {
     let supplied_to = |subject: &str| {
         let binding = format!(
             "apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\nmetadata: {{name: b}}\nroleRef: {{apiGroup: rbac.authorization.k8s.io, kind: Role, name: r}}\nsubjects:\n- {{kind: ServiceAccount, name: sa, namespace: {subject}}}\n---\napiVersion: v1\nkind: ServiceAccount\nmetadata: {{name: sa, namespace: old}}\n"

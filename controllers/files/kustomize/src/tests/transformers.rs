@@ -5,7 +5,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn a_namespace_goes_to_what_kustomize_takes_for_namespaced() {
+fn the_namespace_is_set_unless_kustomize_knows_the_kind_as_cluster_scoped() {
     for (api_version, kind, expected) in [
         ("v1", "ConfigMap", json!({"name": "n", "namespace": "x"})),
         ("v1", "Node", json!({"name": "n"})),
@@ -56,7 +56,7 @@ fn a_namespace_goes_to_what_kustomize_takes_for_namespaced() {
 }
 
 #[test]
-fn references_follow_what_moves() {
+fn references_follow_a_namespace_change() {
     let account =
         "---\napiVersion: v1\nkind: ServiceAccount\nmetadata: {name: sa, namespace: old}\n";
     let binding = |kind: &str, subjects: &str| {
@@ -110,7 +110,7 @@ fn references_follow_what_moves() {
 }
 
 #[test]
-fn a_namespace_that_makes_one_object_of_two_is_refused() {
+fn a_namespace_that_creates_duplicates_is_refused() {
     let two = format!("{CONFIG_MAP}  namespace: a\n---\n{CONFIG_MAP}  namespace: b\n");
     assert_eq!(
         refused_one("namespace: x\n", &two),
@@ -120,7 +120,7 @@ fn a_namespace_that_makes_one_object_of_two_is_refused() {
 }
 
 #[test]
-fn labels_reach_what_the_entry_says() {
+fn labels_reach_selectors_and_templates_as_configured() {
     let labels = json!({"app": "x"});
     let template = |object: &Value| object["spec"]["template"]["metadata"]["labels"].clone();
     let plain = &of_one("labels: [{pairs: {app: x}}]\n", DEPLOYMENT)[0];
@@ -196,7 +196,7 @@ fn labels_that_were_added_together_change_together() {
 }
 
 #[test]
-fn replicas_are_for_four_kinds_by_name_alone() {
+fn replicas_entries_match_scalable_kinds_by_name() {
     let replicas =
         |text: &str, manifest: &str| of_one(text, manifest)[0]["spec"]["replicas"].clone();
     let of_web = "replicas: [{name: web, count: 3}]\n";
@@ -230,7 +230,7 @@ fn replicas_are_for_four_kinds_by_name_alone() {
 }
 
 #[test]
-fn image_entries_are_expressions_and_follow_each_other() {
+fn image_entries_are_regexes_applied_in_order() {
     for (reference, entries, expected) in [
         ("nginx:1.0", "{name: nginx, newTag: '2'}", "nginx:2"),
         ("nginx", "{name: ngin., newName: foo}", "foo"),
@@ -347,7 +347,7 @@ fn images_are_found_where_kustomize_looks() {
 }
 
 #[test]
-fn the_order_of_the_file_does_not_matter() {
+fn the_order_of_kustomization_fields_does_not_matter() {
     let parts = [
         "namespace: x\n",
         "images: [{name: nginx, newTag: '2'}]\n",
@@ -394,7 +394,7 @@ fn the_order_of_the_file_does_not_matter() {
 
 /// Kustomize resolves name references in every build and fails if a field on the path has the wrong type.
 #[test]
-fn what_blocks_the_way_to_a_reference_is_refused() {
+fn a_malformed_path_to_a_name_reference_is_refused() {
     let object = |group: &str, kind: &str, body: &str| {
         format!("apiVersion: {group}\nkind: {kind}\nmetadata: {{name: n}}\n{body}\n")
     };

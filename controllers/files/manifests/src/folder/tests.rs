@@ -96,7 +96,7 @@ fn config_map(name: &str) -> String {
 }
 
 #[test]
-fn each_entry_has_one_role() {
+fn non_manifest_files_are_accepted_and_not_counted() {
     let plain = config_map("x");
     let harmless = [
         ("live/a.yaml", regular(&plain)),
@@ -194,7 +194,7 @@ fn an_issue_that_names_a_field_names_its_line() {
 }
 
 #[test]
-fn a_kustomization_is_refused_by_what_it_holds_and_accepted_without() {
+fn only_unsupported_or_broken_kustomizations_refuse_the_folder() {
     let kustomization = |text: &str| [("live/Kustomization", regular(text))];
     let hashed = "configMapGenerator:\n- name: a\n  literals: [b=c]\n";
     let plain = format!("generatorOptions: {{disableNameSuffixHash: true}}\n{hashed}");
@@ -214,7 +214,7 @@ fn a_kustomization_is_refused_by_what_it_holds_and_accepted_without() {
 }
 
 #[test]
-fn an_object_in_a_kustomization_is_refused_and_a_name_for_it_is_not() {
+fn a_kustomization_may_have_a_name_but_no_second_manifest() {
     let own = "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nmetadata: {name: a}\nresources: []\n";
     assert_eq!(
         issues(&[("live/kustomization.yaml", regular(own))]),
@@ -229,7 +229,7 @@ fn an_object_in_a_kustomization_is_refused_and_a_name_for_it_is_not() {
 }
 
 #[test]
-fn identity_is_free_of_the_version_and_of_the_file() {
+fn duplicates_are_detected_across_versions_and_files() {
     let old = "apiVersion: apps/v1beta1\nkind: Deployment\nmetadata: {name: d, namespace: a}\n";
     let new = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d, namespace: a}\n";
     assert_eq!(
@@ -247,7 +247,7 @@ fn identity_is_free_of_the_version_and_of_the_file() {
 }
 
 #[test]
-fn a_document_behind_a_gap_keeps_its_position() {
+fn a_duplicate_after_an_empty_document_is_detected() {
     let gap = format!(
         "{}---\n# nothing\n---\n{}",
         config_map("x"),
@@ -277,7 +277,7 @@ fn a_document_that_cannot_be_edited_claims_its_identity() {
 }
 
 #[test]
-fn documents_without_an_object_are_accepted_and_belong_to_none() {
+fn documents_with_an_unknown_kind_or_no_namespace_match_no_object() {
     let folder = read(&[
         (
             "live/a.yaml",
@@ -375,7 +375,7 @@ fn content_that_cannot_be_read_is_an_error_and_is_read_at_the_next_try() {
 }
 
 #[test]
-fn a_folder_that_is_kept_is_the_folder_read_afresh() {
+fn an_incrementally_updated_folder_equals_a_fresh_scan() {
     let texts = [
         config_map("x"),
         config_map("second"),
@@ -434,7 +434,7 @@ fn a_folder_that_is_kept_is_the_folder_read_afresh() {
 }
 
 #[test]
-fn what_the_rules_hide_is_not_there_and_some_names_cannot_be_hidden() {
+fn ignore_rules_hide_files_but_not_the_root_kustomization() {
     let hidden = [
         (
             "live/.gittargetignore",
@@ -459,7 +459,7 @@ fn what_the_rules_hide_is_not_there_and_some_names_cannot_be_hidden() {
 }
 
 #[test]
-fn a_values_file_that_a_document_names_has_a_role() {
+fn a_values_file_is_accepted_while_a_helm_release_references_it() {
     let release = |names: &str| {
         format!(
             "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: web, namespace: a}}\nspec:\n  chart:\n    spec:\n      chart: ./chart\n      sourceRef: {{kind: GitRepository, name: this}}\n      valuesFiles: [{names}]\n"
@@ -517,7 +517,7 @@ fn a_values_file_that_a_document_names_has_a_role() {
 }
 
 #[test]
-fn another_catalog_concerns_a_folder_only_by_the_kinds_that_it_holds_or_builds() {
+fn a_catalog_change_matters_only_for_kinds_in_the_folder() {
     let widget = "apiVersion: example.com/v1\nkind: Widget\nmetadata:\n  name: w\n  namespace: a\n";
     let with = |kind: &str, namespaced| {
         let mut joining = joining();

@@ -225,7 +225,7 @@ fn a_new_object_goes_to_the_built_in_path_in_the_canonical_form() {
 }
 
 #[test]
-fn bootstrap_files_come_only_with_a_first_write_into_no_folder() {
+fn bootstrap_files_are_added_only_by_the_first_write_to_an_empty_folder() {
     let mut policy = policy();
     policy.bootstrap = true;
     let wish = [upsert(&config_map("app", json!({"a": "1"})))];
@@ -247,7 +247,7 @@ fn bootstrap_files_come_only_with_a_first_write_into_no_folder() {
 }
 
 #[test]
-fn what_sanitising_takes_out_is_neither_added_nor_removed() {
+fn sanitized_fields_are_neither_added_nor_removed() {
     let before = "apiVersion: v1\nkind: Service\nmetadata:\n  name: s\n  namespace: team-a\n  uid: mine\n  creationTimestamp: null\n  labels:\n    kro.run/owned: \"x\"\n    app: a\nspec:\n  ports:\n    - port: 80\n      nodePort: 30001 # ours\n    - port: 81\nstatus:\n  loadBalancer: {}\n";
     let files = files(&[("live/s.yaml", before)]);
     let live = |node_port: u64, app: &str| {
@@ -276,7 +276,7 @@ fn what_sanitising_takes_out_is_neither_added_nor_removed() {
 }
 
 #[test]
-fn spellings_of_nothing_are_no_difference() {
+fn empty_and_null_mappings_equal_absent_ones() {
     let before = document("app", "  labels: {}\n  annotations:\ndata: {}\n");
     let files = files(&[("live/x.yaml", &before)]);
     let wish = object(
@@ -305,7 +305,7 @@ fn a_default_that_the_document_does_not_write_out_is_not_added() {
 }
 
 #[test]
-fn a_sensitive_object_is_refused_and_the_others_land() {
+fn a_secret_without_encryption_is_refused_and_other_objects_are_written() {
     let secret = object(json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s", "namespace": "team-a"}, "data": {"p": "aHVudGVyMg=="},
     }));
@@ -346,7 +346,7 @@ fn a_refused_folder_refuses_each_object_and_writes_nothing() {
 }
 
 #[test]
-fn prune_modes_decide_what_an_absence_removes() {
+fn the_prune_mode_decides_whether_events_and_sweeps_remove_documents() {
     let files = files(&[
         ("live/x.yaml", &document("app", "")),
         ("live/keep.txt", "mine"),
@@ -413,7 +413,7 @@ fn a_sweep_covers_its_type_and_scope_and_spares_what_is_protected() {
 }
 
 #[test]
-fn removing_what_is_not_there_is_nothing() {
+fn removing_an_object_without_a_document_changes_nothing() {
     let outcome = plan(
         &FilesInMemory::default(),
         &[Intent::Remove { id: id("app") }],
@@ -516,7 +516,7 @@ fn another_version_is_refused_only_when_an_edit_is_needed() {
 }
 
 #[test]
-fn a_document_without_namespace_belongs_to_nobody_until_the_target_says_so() {
+fn a_document_without_namespace_matches_only_if_serialize_namespace_is_false() {
     let bare = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: app\ndata:\n  a: x\n";
     let files = files(&[("live/x.yaml", bare)]);
     let wish = [upsert(&config_map("app", json!({"a": "z"})))];
@@ -606,7 +606,7 @@ fn an_upsert_beats_a_removal_and_the_last_upsert_counts() {
 }
 
 #[test]
-fn a_replay_judges_the_new_tip_and_sweeps_nothing_else() {
+fn a_replay_applies_to_the_new_tip_without_sweeping_again() {
     let mut policy = policy();
     policy.prune = PruneMode::Always;
     let old = files(&[("live/a.yaml", &document("gone", ""))]);
@@ -646,7 +646,7 @@ fn a_replay_judges_the_new_tip_and_sweeps_nothing_else() {
 }
 
 #[test]
-fn a_save_keeps_every_object_it_captured() {
+fn capturing_keeps_every_upsert_and_removal() {
     let desired_changes = [
         upsert(&config_map("app", json!({}))),
         Intent::Remove { id: id("x") },
@@ -656,7 +656,7 @@ fn a_save_keeps_every_object_it_captured() {
 }
 
 #[test]
-fn a_substitution_token_is_never_overwritten_and_its_neighbours_land() {
+fn a_substitution_token_is_never_overwritten_and_other_objects_are_written() {
     let templated = document("app", "data:\n  host: a.${DOMAIN}\n  count: \"1\"\n");
     let files = files(&[
         ("live/x.yaml", &templated),
@@ -688,7 +688,7 @@ fn a_substitution_token_is_never_overwritten_and_its_neighbours_land() {
 }
 
 #[test]
-fn a_path_that_the_rules_hide_is_not_written() {
+fn an_ignored_path_is_not_written() {
     let files = files(&[("live/.gittargetignore", "# ours\nteam-a/\n")]);
     let wish = config_map("app", json!({"a": "1"}));
     let (outcome, after) = applied(&files, &[upsert(&wish)], &policy());
@@ -702,7 +702,7 @@ fn a_path_that_the_rules_hide_is_not_written() {
 }
 
 #[test]
-fn a_declared_path_takes_all_new_objects_and_no_old_one() {
+fn a_template_places_new_objects_and_never_moves_existing_ones() {
     let mut policy = policy();
     let templates = [("v1/configmaps", "{namespace}/all.yaml")];
     policy.placement =

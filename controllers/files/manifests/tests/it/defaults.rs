@@ -114,7 +114,7 @@ fn changes(text: &str, object: Value) -> Vec<String> {
 }
 
 #[test]
-fn what_people_write_and_the_server_returns_is_no_difference() {
+fn server_defaults_are_not_a_difference() {
     let objects = live_objects();
     let documents = manifests::yaml::values(DOCUMENTS).unwrap();
     assert_eq!(objects.len(), documents.len());
@@ -134,7 +134,7 @@ fn what_people_write_and_the_server_returns_is_no_difference() {
 }
 
 #[test]
-fn without_the_defaults_every_one_of_these_objects_would_differ() {
+fn the_fixtures_differ_when_defaults_are_disabled() {
     let bare: BTreeSet<&str> = BTreeSet::from([
         "ServiceAccount",
         "Role",
@@ -172,7 +172,7 @@ fn a_changed_image_is_one_changed_line() {
 }
 
 #[test]
-fn an_added_container_shows_what_a_person_wrote() {
+fn an_added_container_is_written_without_defaults() {
     let mut object = live("Deployment", "worker");
     let containers = object
         .pointer_mut("/spec/template/spec/containers")
@@ -194,7 +194,7 @@ fn an_added_container_shows_what_a_person_wrote() {
 }
 
 #[test]
-fn what_differs_from_the_default_is_added() {
+fn a_non_default_value_is_added() {
     let text = document("Service", "edge");
     let mut object = live("Service", "edge");
     object["spec"]["internalTrafficPolicy"] = json!("Local");
@@ -207,7 +207,7 @@ fn what_differs_from_the_default_is_added() {
 }
 
 #[test]
-fn a_written_value_gives_way_to_a_live_default() {
+fn an_explicit_field_is_updated_to_a_live_default() {
     let text = document("Deployment", "worker");
     let mut object = live("Deployment", "worker");
     object["spec"]["replicas"] = json!(1);
@@ -239,7 +239,7 @@ fn a_strategy_that_goes_back_to_the_default_is_written_where_it_was() {
 }
 
 #[test]
-fn part_of_a_default_that_differs_comes_without_the_rest() {
+fn only_the_non_default_part_of_a_mapping_is_added() {
     let mut object = live("Deployment", "web");
     object["spec"]["strategy"]["rollingUpdate"]["maxSurge"] = json!(1);
     assert_eq!(
@@ -282,7 +282,7 @@ fn a_quantity_keeps_its_spelling_until_its_value_changes() {
 }
 
 #[test]
-fn an_empty_value_asks_for_the_default() {
+fn an_empty_value_equals_the_default() {
     let text = document("Service", "edge").replace(
         "  ports: [{port: 80}]\n",
         "  clusterIP: \"\"\n  ports: [{port: 80, protocol: \"\", nodePort: 0}]\n",
@@ -296,7 +296,7 @@ fn an_empty_value_asks_for_the_default() {
 }
 
 #[test]
-fn a_pod_keeps_what_a_person_gave_it_and_admission_adds_nothing() {
+fn fields_that_admission_adds_to_a_pod_are_not_written() {
     let text = document("Pod", "debug");
     let mut object = live("Pod", "debug");
     let spec = &mut object["spec"];
@@ -389,7 +389,7 @@ spec:
 ";
 
 #[test]
-fn rules_with_written_defaults_are_found_again() {
+fn list_items_with_explicit_defaults_are_matched() {
     let rule = |from: &str, port: u16| {
         format!(
             "  - from: [{{podSelector: {{matchLabels: {{app: {from}}}}}}}]\n    ports: [{{port: {port}, protocol: TCP}}]\n"
@@ -514,7 +514,7 @@ fn live_deployment() -> String {
 }
 
 #[test]
-fn a_renamed_container_keeps_what_its_document_spells_in_its_own_way() {
+fn a_renamed_container_keeps_its_spelling_and_comments() {
     let live = live_deployment();
     assert_eq!(changed(DEPLOYMENT, &live), [""; 0]);
     let renamed = live
@@ -559,7 +559,7 @@ fn a_renamed_container_keeps_what_its_document_spells_in_its_own_way() {
 }
 
 #[test]
-fn an_item_in_front_leaves_the_comment_above_the_first_one_with_it() {
+fn prepending_an_item_keeps_the_comment_of_the_first_item() {
     let live =
         live_deployment().replace("      # the app\n", "      - {name: side, image: side:1}\n");
     let lines = changed(DEPLOYMENT, &live);
@@ -645,7 +645,7 @@ fn changes_of_spec((api_version, kind): (&str, &str), spec: &str, live: Value) -
 }
 
 #[test]
-fn a_job_states_what_keeps_it_a_work_queue_or_none() {
+fn job_completions_and_parallelism_are_written_when_defaults_would_differ() {
     let job = |spec, live| changes_of_spec(("batch/v1", "Job"), spec, live);
     let both = || json!({"suspend": true, "parallelism": 1, "completions": 1});
     assert_eq!(job("  suspend: true\n", both()), [""; 0]);
@@ -663,7 +663,7 @@ fn a_job_states_what_keeps_it_a_work_queue_or_none() {
 }
 
 #[test]
-fn metadata_of_a_template_that_says_nothing_stays() {
+fn empty_template_metadata_is_kept() {
     for (metadata, lines) in [
         ("{}", 0),
         ("{labels: {}, creationTimestamp: null}", 0),
@@ -680,7 +680,7 @@ fn metadata_of_a_template_that_says_nothing_stays() {
 }
 
 #[test]
-fn only_lists_of_resources_are_rounded() {
+fn only_resource_list_quantities_are_rounded() {
     let quota = changes_of_spec(
         ("v1", "ResourceQuota"),
         "  hard: {cpu: 100u}\n",
@@ -699,7 +699,7 @@ fn only_lists_of_resources_are_rounded() {
 }
 
 #[test]
-fn what_takes_the_place_of_a_null_comes_without_defaults() {
+fn a_value_that_replaces_null_is_written_without_defaults() {
     let container = json!({"name": "a", "resources": {}, "terminationMessagePolicy": "File"});
     let added = changes_of_spec(
         ("v1", "Pod"),
@@ -754,7 +754,7 @@ fn a_port_without_a_name_keeps_its_comments_when_its_number_changes() {
 }
 
 #[test]
-fn either_name_of_the_source_of_a_claim_fills_the_other() {
+fn data_source_and_data_source_ref_default_to_each_other() {
     let source = json!({"apiGroup": null, "kind": "PersistentVolumeClaim", "name": "s"});
     for key in ["dataSource", "dataSourceRef"] {
         let spec = format!("  {key}: {{kind: PersistentVolumeClaim, name: s}}\n");
@@ -767,7 +767,7 @@ fn either_name_of_the_source_of_a_claim_fills_the_other() {
 }
 
 #[test]
-fn a_default_that_a_person_changed_to_is_written_where_the_document_would_hide_it() {
+fn a_default_is_written_where_omitting_it_would_change_the_meaning() {
     let volume = |spec| {
         changes_of_spec(
             ("v1", "Pod"),
@@ -800,7 +800,7 @@ fn empty_bytes_and_empty_labels_count_as_not_given() {
 }
 
 #[test]
-fn what_a_custom_kind_calls_metadata_holds_values_too() {
+fn nested_metadata_of_a_custom_kind_is_compared_as_data() {
     let list = changes_of_spec(
         ("example.com/v1", "Release"),
         "  a: 1\n  metadata: []\n",

@@ -41,7 +41,7 @@ containers:
 }
 
 #[test]
-fn comments_above_an_item_that_goes_stay_when_others_move() {
+fn comments_above_a_removed_item_survive_a_reorder() {
     let before = "\
 ports:
   # first
@@ -77,7 +77,7 @@ fn a_renamed_item_keeps_its_comments() {
 }
 
 #[test]
-fn full_line_comments_outlive_what_they_stood_above() {
+fn full_line_comments_survive_the_removal_of_their_key() {
     let before = "data:\n  # about a\n  a: 1 # gone with it\n  # about b\n  b: 2\n";
     assert_eq!(
         edit(before, "data: {b: 3}"),
@@ -100,7 +100,7 @@ fn blocks_stay_blocks_and_folded_text_is_left_alone() {
 }
 
 #[test]
-fn new_lines_follow_the_habits_of_the_document() {
+fn new_lines_use_the_indentation_of_the_document() {
     let before = "metadata:\n    name: x\n    labels:\n        app: x\nspec:\n    list:\n    - a\n";
     assert_eq!(
         edit(
@@ -112,7 +112,7 @@ fn new_lines_follow_the_habits_of_the_document() {
 }
 
 #[test]
-fn new_lists_stand_as_far_in_as_the_others() {
+fn new_lists_use_the_indentation_of_existing_lists() {
     let before = "metadata: {name: x}\nrules:\n    - verbs:\n          - get\n";
     assert_eq!(
         edit(
@@ -124,7 +124,7 @@ fn new_lists_stand_as_far_in_as_the_others() {
 }
 
 #[test]
-fn quotes_stay_and_what_a_reader_could_take_for_another_type_gets_them() {
+fn quotes_are_kept_and_ambiguous_strings_are_quoted() {
     let before = "a: 'x'\nb: \"x\"\nc: x\nd: x\ne: x\nf: x\n";
     assert_eq!(
         edit(
@@ -145,7 +145,7 @@ fn blank_lines_stay() {
 }
 
 #[test]
-fn a_new_key_goes_to_its_place_where_the_keys_have_an_order() {
+fn a_new_key_is_inserted_in_order_if_keys_are_sorted() {
     let sorted = "labels:\n  a: 1\n  # of c\n  c: 1\n";
     assert_eq!(
         edit(sorted, "labels: {a: 1, b: 1, c: 1, d: 1}"),
@@ -159,7 +159,7 @@ fn a_new_key_goes_to_its_place_where_the_keys_have_an_order() {
 }
 
 #[test]
-fn what_means_the_same_is_not_written_another_way() {
+fn equal_values_keep_their_spelling() {
     let odd = "mode:   0644\n'a':    yes\nt: ~\nn: 1_000\nl: [ a ,b ]\ntext: \"x\\\n  y\"\n";
     assert_eq!(
         edit(
@@ -181,7 +181,7 @@ fn long_text_directives_and_tags_stay() {
 }
 
 #[test]
-fn a_block_at_the_end_of_a_text_without_a_line_break_takes_none_on() {
+fn a_block_scalar_at_eof_without_a_newline_keeps_its_value() {
     assert_eq!(
         edit("a: 1\nb: |\n  x", "{a: 1, b: x, c: 2}"),
         "a: 1\nb: |-\n  x\nc: 2\n"
@@ -224,7 +224,7 @@ fn framing_and_line_endings_stay() {
 }
 
 #[test]
-fn new_items_in_lines_follow_their_neighbours_in_braces() {
+fn new_list_items_follow_the_flow_style_of_their_neighbours() {
     let before = "env:\n  - {name: A, value: \"1\"}   # first\nargs: []\n";
     assert_eq!(
         edit(
@@ -251,7 +251,7 @@ fn new_items_in_lines_follow_their_neighbours_in_braces() {
 }
 
 #[test]
-fn braces_stay_braces() {
+fn flow_collections_stay_in_flow_style() {
     let before = "a: { \"k\": 1, \"l\": [1, 2] } # why\n";
     assert_eq!(
         edit(before, "a: {k: 2, l: [1, 2, 3], m: on1}"),
@@ -286,7 +286,7 @@ fn anchors_are_not_expanded_by_an_edit_elsewhere() {
 }
 
 #[test]
-fn what_can_no_longer_be_merged_is_written_out() {
+fn a_merge_key_that_no_longer_applies_is_expanded() {
     let before = "x: &a {k: v, l: w}\ny:\n  <<: *a\n  k: z # own\nw: 1\n";
     assert_eq!(
         edit(before, "{w: 1, y: {k: z, l: w}}"),
@@ -343,7 +343,7 @@ fn what_cannot_be_edited_safely_is_refused_with_its_line() {
 }
 
 #[test]
-fn what_stands_between_brackets_on_lines_of_its_own_goes_and_comes_with_its_comment() {
+fn multiline_flow_entries_are_added_and_removed_with_their_comments() {
     let map = "data: {\n  a: x,   # about a\n  b: z   # about b\n}\n";
     assert_eq!(
         edit(map, "data: {a: x}"),

@@ -131,7 +131,7 @@ proptest! {
     })]
 
     #[test]
-    fn every_refusal_is_explained_and_its_fix_lands_the_object(
+    fn every_refusal_is_explained_with_a_working_fix(
         held in proptest::collection::vec(case(), 1..4),
         wanted in proptest::collection::vec(case(), 1..4),
     ) {

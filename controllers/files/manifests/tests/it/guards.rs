@@ -5,7 +5,7 @@ use manifests::yaml::{self, EditError};
 use serde_json::json;
 
 #[test]
-fn texts_that_kubernetes_does_not_take_are_not_read() {
+fn yaml_that_kubernetes_rejects_is_rejected() {
     for text in [
         "%YAML 1.2\n---\na: 1\n",
         "a: \"\\/\"\n",
@@ -29,7 +29,7 @@ fn texts_that_kubernetes_does_not_take_are_not_read() {
 }
 
 #[test]
-fn a_document_with_something_uncertain_is_read_and_not_edited() {
+fn an_ambiguous_document_is_read_but_not_edited() {
     for (text, problem) in [
         (
             "a: 1\na: 2\n",
@@ -70,7 +70,7 @@ fn a_document_with_something_uncertain_is_read_and_not_edited() {
 }
 
 #[test]
-fn a_problem_says_its_line_in_each_document() {
+fn each_document_reports_the_line_of_its_problem() {
     let text = "a: 1\n---\n# two\nb: 1\nb: 2\n---\nc: *d\n";
     let lines: Vec<Option<u32>> = yaml::read(text)
         .unwrap()
@@ -81,7 +81,7 @@ fn a_problem_says_its_line_in_each_document() {
 }
 
 #[test]
-fn a_key_that_stands_twice_is_no_way_around_a_refusal() {
+fn a_duplicate_key_with_equal_values_still_refuses_edits() {
     let text = "a: 1\na: 1\n";
     assert_eq!(yaml::edit(text, &[(0, &json!({"a": 1}))]).unwrap(), text);
     let wanted = json!({"a": 1, "b": 2});
@@ -92,7 +92,7 @@ fn a_key_that_stands_twice_is_no_way_around_a_refusal() {
 }
 
 #[test]
-fn two_hundred_levels_are_enough() {
+fn nesting_deeper_than_200_levels_is_rejected() {
     for (open, close) in [("[", "]"), ("{a: ", "}")] {
         let nested = |depth: usize| format!("{}1{}\n", open.repeat(depth), close.repeat(depth));
         assert!(yaml::read(&nested(200)).is_ok());
@@ -102,7 +102,7 @@ fn two_hundred_levels_are_enough() {
 }
 
 #[test]
-fn aliases_of_aliases_take_no_memory() {
+fn exponential_alias_expansion_is_rejected() {
     let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..10 {
         let below = format!("*a{}, ", level - 1).repeat(10);
@@ -115,14 +115,14 @@ fn aliases_of_aliases_take_no_memory() {
 }
 
 #[test]
-fn anchors_around_anchors_take_no_memory() {
+fn deeply_nested_anchors_around_a_large_list_are_rejected() {
     let open: String = (0..199).map(|level| format!("&a{level} [")).collect();
     let text = format!("{open}{}{}\n", "x, ".repeat(50_000), "]".repeat(199));
     assert!(yaml::read(&text).is_err());
 }
 
 #[test]
-fn many_problems_cost_no_more_than_one() {
+fn a_file_with_many_undefined_aliases_is_read() {
     let text = "--- *a\n".repeat(50_000);
     assert_eq!(yaml::read(&text).unwrap().len(), 50_000);
     let text = format!("a: [{}]\n", "*a, ".repeat(100_000));

@@ -249,7 +249,7 @@ fn a_root_is_made_for_a_folder_that_is_to_have_one() {
 }
 
 #[test]
-fn a_path_outside_of_the_root_is_refused_only_where_the_folder_is_to_be_built() {
+fn a_path_outside_the_root_is_refused_only_with_use_kustomize() {
     let bed = |use_kustomize| {
         let mut bed = Bed::new()
             .with("apps/sub/kustomization.yaml", "resources: [a.yaml]\n")
@@ -271,7 +271,7 @@ fn a_path_outside_of_the_root_is_refused_only_where_the_folder_is_to_be_built() 
 }
 
 #[test]
-fn a_sweep_takes_out_files_and_what_lists_them() {
+fn a_sweep_removes_files_and_their_resources_entries() {
     let mut bed = root("");
     bed.put(
         "apps/kustomization.yaml",
@@ -356,7 +356,7 @@ fn a_generated_config_map_goes_with_its_entry_and_its_inputs() {
 }
 
 #[test]
-fn an_inherited_object_goes_by_a_patch_and_comes_back() {
+fn an_inherited_object_is_removed_by_a_patch_and_restored() {
     let mut bed = overlay("");
     let before = bed.clone();
     let outcome = bed.apply(&[removal(deployment())]);
@@ -381,7 +381,7 @@ fn an_inherited_object_goes_by_a_patch_and_comes_back() {
 }
 
 #[test]
-fn an_edited_patch_is_not_taken_back_and_nothing_is_written() {
+fn an_edited_delete_patch_refuses_the_recreated_object() {
     let mut bed = overlay("");
     bed.apply(&[removal(deployment())]);
     let path = "apps/deployment-web-delete.yaml";
@@ -393,7 +393,7 @@ fn an_edited_patch_is_not_taken_back_and_nothing_is_written() {
 }
 
 #[test]
-fn an_object_that_cannot_come_back_as_it_is_stays_away() {
+fn a_restore_that_needs_a_base_edit_is_refused() {
     let mut bed = overlay("");
     bed.apply(&[removal(deployment())]);
     let refusal = bed.refused(&web(1, "nginx:1.0").replace("app: web", "app: shop"));
@@ -401,7 +401,7 @@ fn an_object_that_cannot_come_back_as_it_is_stays_away() {
 }
 
 #[test]
-fn a_count_goes_with_its_last_workload_and_a_patch_refuses() {
+fn removal_deletes_an_orphaned_replicas_entry_but_refuses_an_orphaned_patch() {
     let count = "replicas:\n- name: web\n  count: 2\n";
     let more = |entries: &str| {
         let mut bed = root(entries);
@@ -428,7 +428,7 @@ fn a_count_goes_with_its_last_workload_and_a_patch_refuses() {
 }
 
 #[test]
-fn a_new_object_that_would_be_built_otherwise_names_the_line_that_does_it() {
+fn a_new_object_with_an_overridden_label_is_refused_with_the_field() {
     let mut bed = root("labels:\n- pairs: {team: shop}\n");
     let other = config("settings", "a").replace("  name:", "  labels: {team: bank}\n  name:");
     let refusal = bed.refused(&other);
@@ -447,7 +447,7 @@ fn a_new_object_that_would_be_built_otherwise_names_the_line_that_does_it() {
 }
 
 #[test]
-fn a_document_of_two_builds_does_not_go() {
+fn removing_a_document_shared_by_two_builds_is_refused() {
     let mut bed = Bed::new()
         .with(
             "apps/base/kustomization.yaml",
@@ -470,7 +470,7 @@ fn a_document_of_two_builds_does_not_go() {
 }
 
 #[test]
-fn an_object_of_a_hidden_file_is_not_taken_out_unseen() {
+fn removing_an_object_from_an_ignored_file_is_refused() {
     let mut bed = root("");
     bed.put(
         "apps/kustomization.yaml",
@@ -493,7 +493,7 @@ fn an_object_of_a_hidden_file_is_not_taken_out_unseen() {
 }
 
 #[test]
-fn a_document_of_two_builds_goes_when_both_objects_do() {
+fn a_shared_document_is_removed_when_both_objects_are_deleted() {
     let bare = |name: &str| config(name, "x").replace("  namespace: demo\n", "");
     let mut bed = Bed::new()
         .with(

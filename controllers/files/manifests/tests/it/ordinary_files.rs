@@ -261,7 +261,7 @@ fn aliases_of_a_long_string_are_refused_by_name() {
 }
 
 #[test]
-fn a_document_without_a_namespace_gets_no_twin() {
+fn a_document_without_a_namespace_is_not_duplicated() {
     let bare = map("app", "info").replace("  namespace: demo\n", "");
     let overlay = Bed::new()
         .with("base/app.yaml", &bare)

@@ -35,7 +35,7 @@ fn assert_named(mut bed: Bed, kind: IssueKind, path: &str) {
 }
 
 #[test]
-fn a_chart_is_named_once_also_if_its_files_are_ignored() {
+fn a_chart_is_reported_once_even_if_its_files_are_ignored() {
     for directory in ["apps", "apps/shop"] {
         let file = |name: &str| format!("{directory}/{name}");
         let umbrella = with_chart(directory);
@@ -80,7 +80,7 @@ fn an_enclosing_chart_counts_only_where_helm_takes_objects_from() {
 }
 
 #[test]
-fn jsonnet_without_manifests_is_named() {
+fn jsonnet_without_manifests_is_reported() {
     let bed = Bed::new()
         .with("apps/lib.libsonnet", "{}")
         .with("apps/main.jsonnet", "{}")

@@ -179,7 +179,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn a_batch_gives_the_same_bytes_whatever_its_order_and_settles(
+    fn planning_is_order_independent_idempotent_and_replayable(
         present in proptest::collection::vec(manifest(), 0..10),
         wanted in proptest::collection::vec(manifest(), 0..8),
         removed in proptest::collection::vec(manifest(), 0..4),

@@ -88,7 +88,7 @@ fn loses_too(kind: &str) -> &'static [&'static str] {
 }
 
 #[test]
-fn every_built_in_kind_loses_what_is_listed_and_nothing_else() {
+fn sanitizing_removes_exactly_the_listed_fields_of_every_built_in_kind() {
     let types = built_in_types(&Sensitivity::default());
     assert_eq!(
         types.len(),

@@ -88,7 +88,7 @@ impl Repository {
 }
 
 #[test]
-fn the_configuration_that_we_brought_follows_the_target() {
+fn the_bootstrapped_config_follows_the_recipients_of_the_target() {
     let (one, two) = (NewIdentity::generate(), NewIdentity::generate());
     let mut repository = Repository::default();
     repository.encrypt("first", &[&one]);
@@ -104,7 +104,7 @@ fn the_configuration_that_we_brought_follows_the_target() {
 }
 
 #[test]
-fn a_configuration_that_a_person_edited_is_theirs() {
+fn a_user_edited_config_is_not_rewritten() {
     let (one, two) = (NewIdentity::generate(), NewIdentity::generate());
     let mut repository = Repository::default();
     repository.encrypt("first", &[&one]);
@@ -122,7 +122,7 @@ fn a_configuration_that_a_person_edited_is_theirs() {
 }
 
 #[test]
-fn what_is_written_because_nothing_proves_it_is_counted_apart() {
+fn the_reason_for_encrypting_again_is_reported() {
     let (one, two) = (NewIdentity::generate(), NewIdentity::generate());
     let mut repository = Repository::default();
     repository.encrypt("first", &[&one]);
@@ -144,7 +144,7 @@ fn what_is_written_because_nothing_proves_it_is_counted_apart() {
 }
 
 #[test]
-fn a_configuration_that_cannot_be_read_is_not_taken_for_none() {
+fn an_unreadable_config_refuses_the_secret() {
     let one = NewIdentity::generate();
     let texts: [&[u8]; 3] = [b"creation_rules: {}\n", b"creation_rules: [\n", &[0xff]];
     for text in texts {

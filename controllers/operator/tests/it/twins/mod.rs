@@ -32,7 +32,7 @@ const TOGETHER: usize = 50;
 const MOST_DRAWS: u64 = 200_000;
 
 #[test]
-fn preview_deed_and_branch_writer_agree_on_the_rows_of_plain_folders() {
+fn plan_and_operator_write_the_same_tree_for_plain_folders() {
     let effort = Effort::from_environment().unwrap();
     let drawn = rows::all().into_iter().filter_map(|row| match row.proof {
         Proof::Drawn(draw) => Some((row.rules, draw)),
@@ -49,7 +49,7 @@ fn preview_deed_and_branch_writer_agree_on_the_rows_of_plain_folders() {
 }
 
 #[test]
-fn preview_deed_and_branch_writer_agree_on_the_rows_of_built_folders() {
+fn plan_and_operator_write_the_same_tree_for_kustomize_folders() {
     let effort = Effort::from_environment().unwrap();
     let twins = built::all().into_iter().flat_map(|row| {
         let twins = (1..MOST_DRAWS).filter_map(move |number| {
@@ -71,7 +71,7 @@ fn preview_deed_and_branch_writer_agree_on_the_rows_of_built_folders() {
 }
 
 #[test]
-fn preview_deed_and_branch_writer_agree_on_the_trees() {
+fn plan_and_operator_write_the_same_tree_for_generated_repositories() {
     let all = [
         trees::apps(20, 1),
         trees::rendered(30, 1),
@@ -82,13 +82,13 @@ fn preview_deed_and_branch_writer_agree_on_the_trees() {
 }
 
 #[test]
-fn preview_deed_and_branch_writer_agree_on_the_edit_vectors() {
+fn plan_and_operator_write_the_same_tree_for_edit_vectors() {
     let all = vectors::parse(vectors::ALL).unwrap();
     compare_all("vectors", all.iter().map(texts::of_vector), 50);
 }
 
 #[test]
-fn preview_deed_and_branch_writer_agree_on_the_files_of_the_pinned_tools() {
+fn plan_and_operator_write_the_same_tree_for_go_module_files() {
     let (all, _) = module_texts().unwrap();
     compare_all(
         "modules",

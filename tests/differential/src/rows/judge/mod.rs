@@ -342,13 +342,13 @@ data:
     }
 
     #[test]
-    fn what_comes_out_right_is_not_wrong() {
+    fn a_correct_case_passes() {
         let looked = judged(|_| {}).unwrap();
         assert_eq!((looked.edits, looked.questions.len()), (1, 2));
     }
 
     #[test]
-    fn what_changes_is_noticed_where_nothing_should() {
+    fn an_unexpected_change_fails() {
         assert!(problem(|case| case.after.clear()).contains("nothing was to happen"));
         let kept = |case: &mut Case| {
             let pages = After::Pages(vec![Page::Kept(0), Page::Kept(1)]);
@@ -363,7 +363,7 @@ data:
     }
 
     #[test]
-    fn what_does_not_happen_is_noticed() {
+    fn a_missing_change_or_refusal_fails() {
         let gone = |case: &mut Case| {
             case.after.insert(path("a.yaml"), After::Gone);
         };
@@ -381,7 +381,7 @@ data:
     }
 
     #[test]
-    fn what_a_text_means_is_compared() {
+    fn a_wrong_value_fails() {
         let question = Question {
             name: "a".to_owned(),
             text: "a: 1\n".to_owned(),
@@ -397,7 +397,7 @@ data:
     }
 
     #[test]
-    fn how_a_text_is_written_is_compared() {
+    fn a_style_change_fails() {
         let keeps =
             |after: &str| form::keeps("a: 'x'\nb:\n- c\n", after, &json!({}), &json!({"a": "no"}));
         assert!(keeps("a: 'no'\nb:\n- c\n").is_ok());

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn e6_a_diff_is_read_back() {
+    fn hunks_apply_only_to_matching_text() {
         let hunks = [
             "@@ -1,2 +1,2 @@\n",
             "-a\n",

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn only_what_differs_reaches_the_document() {
+fn only_changed_fields_are_written_to_the_document() {
     let files = own("namespace: shop\ncommonLabels: {team: a}\n");
     assert_eq!(edits(&files, &[("web", REPLICAS, json!(1))]), [""; 0]);
     for (pointer, value, expected) in [
@@ -57,7 +57,7 @@ fn other_fields_of_a_base_are_refused() {
 }
 
 #[test]
-fn what_a_patch_supplies_is_refused_and_nothing_else() {
+fn only_fields_supplied_by_a_patch_are_refused() {
     let mut files =
         own("patches: [{path: p.yaml}]\nimages: [{name: nginx, newTag: '2'}, {name: p}]\n");
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec:\n  replicas: 9\n  template:\n    spec:\n      containers:\n        - name: side\n          image: p:1\n";
@@ -83,7 +83,7 @@ fn what_a_patch_supplies_is_refused_and_nothing_else() {
 }
 
 #[test]
-fn what_a_transformer_supplies_is_refused() {
+fn labels_and_annotations_from_a_transformer_are_refused() {
     let files =
         own("namespace: shop\nlabels:\n  - pairs: {team: a}\ncommonAnnotations:\n  note: b\n");
     for (pointer, line) in [
@@ -107,7 +107,7 @@ fn what_a_transformer_supplies_is_refused() {
 }
 
 #[test]
-fn what_a_patch_adds_is_not_copied() {
+fn a_container_added_by_a_patch_is_not_copied_into_the_document() {
     let mut files = own("patches: [{path: p.yaml}]\n");
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec:\n  template:\n    spec:\n      containers:\n        - name: side\n          image: p:1\n";
     files.push(("app/p.yaml", patch.to_owned()));
@@ -136,7 +136,7 @@ fn what_a_patch_adds_is_not_copied() {
 }
 
 #[test]
-fn a_render_that_is_as_wanted_needs_no_edit() {
+fn an_unchanged_object_needs_no_edit() {
     let mut files = overlay(
         "namespace: shop\ncommonLabels: {a: b}\nimages: [{name: nginx, newTag: '2'}]\n",
         "",
@@ -153,7 +153,7 @@ fn a_render_that_is_as_wanted_needs_no_edit() {
 }
 
 #[test]
-fn an_object_that_the_build_puts_nowhere_is_found() {
+fn an_object_rendered_without_a_namespace_matches_a_namespaced_live_object() {
     let tree = tree_of(&own(""));
     let app = FolderPath::new("app").unwrap();
     let mut desired_changes = desired_changes(&tree, &[("web", REPLICAS, json!(2))]);
@@ -178,7 +178,7 @@ fn an_object_that_the_build_puts_nowhere_is_found() {
 }
 
 #[test]
-fn an_object_of_no_namespace_is_found_in_the_one_that_kustomize_gives_it() {
+fn a_cluster_scoped_object_matches_although_kustomize_adds_a_namespace() {
     let mut files = own("namespace: shop\n");
     files[1].1 =
         "apiVersion: example.com/v1\nkind: Planet\nmetadata:\n  name: web\nspec: {size: 1}\n"
@@ -206,7 +206,7 @@ fn an_object_of_no_namespace_is_found_in_the_one_that_kustomize_gives_it() {
     );
 }
 #[test]
-fn one_refusal_holds_nothing_else_back() {
+fn a_refusal_does_not_block_other_objects() {
     let files = own("commonLabels: {a: b}\n");
     let changed = changed(
         &files,
@@ -226,7 +226,7 @@ fn one_refusal_holds_nothing_else_back() {
 }
 
 #[test]
-fn an_edit_that_moves_another_object_is_refused_alone() {
+fn an_image_name_that_would_lose_its_chained_tag_is_refused_alone() {
     // The image name selects the `images:` entry, so a new name loses the second entry's tag.
     let files =
         own("images:\n  - name: nginx\n    newName: caddy\n  - name: caddy\n    newTag: '5'\n");

@@ -26,7 +26,7 @@ fn with(entry: &str) -> Folder<'static> {
 }
 
 #[test]
-fn a_file_becomes_the_value() {
+fn a_file_value_is_edited_only_if_all_its_keys_agree() {
     let files = with("  files: [page, other=page]\n");
     // One file for two keys changes only when both do.
     assert_eq!(
@@ -41,7 +41,7 @@ fn a_file_becomes_the_value() {
 }
 
 #[test]
-fn a_line_is_edited_in_place() {
+fn an_env_line_is_edited_in_place() {
     let files = with("  envs: [a.env, b.env]\n");
     assert_eq!(
         edits(&files, &[("web", "/data/B", json!("x y"))]),
@@ -69,7 +69,7 @@ fn a_literal_is_edited_in_place() {
 }
 
 #[test]
-fn a_key_that_is_gone_takes_its_input_along() {
+fn a_removed_key_removes_its_env_line_or_literal() {
     let files = with("  envs: [a.env]\n  literals:\n  - c=1\n  - d=2\n");
     assert_eq!(
         edits(
@@ -84,7 +84,7 @@ fn a_key_that_is_gone_takes_its_input_along() {
 }
 
 #[test]
-fn a_key_of_a_file_is_not_taken_away() {
+fn removing_a_key_backed_by_a_file_is_refused() {
     let files = with("  files: [page]\n");
     assert_eq!(
         refusals(&files, &[("web", "/data/page", json!(null))]),
@@ -93,7 +93,7 @@ fn a_key_of_a_file_is_not_taken_away() {
 }
 
 #[test]
-fn a_new_key_goes_to_the_only_file_of_lines() {
+fn a_new_key_is_added_to_the_only_env_file() {
     let files = with("  envs: [a.env]\n  literals: [c=1]\n");
     assert_eq!(
         edits(&files, &[("web", "/data/N", json!("9"))]),
@@ -102,7 +102,7 @@ fn a_new_key_goes_to_the_only_file_of_lines() {
 }
 
 #[test]
-fn a_new_key_becomes_a_literal_where_no_lines_are_read() {
+fn a_new_key_becomes_a_literal_if_there_is_no_env_file() {
     let files = with("  files: [page]\n  literals:\n  - c=1\n");
     assert_eq!(
         edits(
@@ -117,7 +117,7 @@ fn a_new_key_becomes_a_literal_where_no_lines_are_read() {
 }
 
 #[test]
-fn a_new_key_without_a_single_place_is_refused() {
+fn a_new_key_without_a_unique_input_is_refused() {
     for entry in ["  envs: [a.env, b.env]\n", "  files: [page]\n"] {
         assert_eq!(
             refusals(&with(entry), &[("web", "/data/n", json!("9"))]),
@@ -128,7 +128,7 @@ fn a_new_key_without_a_single_place_is_refused() {
 }
 
 #[test]
-fn nothing_but_text_is_changed() {
+fn changes_outside_data_are_refused() {
     let options = "  literals: [a=1]\n  options:\n    labels: {team: x}\n";
     let files = with(options);
     for (pointer, value, line) in [
@@ -166,7 +166,7 @@ fn a_generator_of_a_base_is_refused() {
 }
 
 #[test]
-fn what_an_input_cannot_say_is_refused() {
+fn a_multiline_value_for_an_env_file_is_refused() {
     let files = with("  envs: [a.env]\n  literals: ['c=1']\n");
     for (pointer, at) in [
         ("/data/A", "a.env:2"),
@@ -180,7 +180,7 @@ fn what_an_input_cannot_say_is_refused() {
 }
 
 #[test]
-fn the_empty_data_of_a_patch_cannot_go() {
+fn removing_empty_data_supplied_by_a_patch_is_refused() {
     let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {}\n";
     let files = generator("patches: [{path: p.yaml}]\n", &[("app/p.yaml", patch)]);
     assert_eq!(

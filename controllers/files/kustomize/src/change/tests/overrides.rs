@@ -79,7 +79,7 @@ fn a_part_that_no_entry_writes_goes_to_the_document() {
 }
 
 #[test]
-fn a_tag_stays_text() {
+fn a_tag_that_looks_like_a_number_or_boolean_is_quoted() {
     let both = |image: &str| [("web", IMAGE, json!(image)), ("other", IMAGE, json!(image))];
     let files = own("images:\n  - name: nginx\n    newTag: stable\n");
     for (tag, written) in [
@@ -97,7 +97,7 @@ fn a_tag_stays_text() {
 }
 
 #[test]
-fn chained_entries_each_keep_their_part() {
+fn of_chained_image_entries_only_the_supplier_is_edited() {
     let files = overlay(
         "images: [{name: mirror, newTag: '2'}]\n",
         "images: [{name: nginx, newName: mirror}]\n",
@@ -116,7 +116,7 @@ fn chained_entries_each_keep_their_part() {
 }
 
 #[test]
-fn what_an_entry_cannot_say_is_refused() {
+fn changes_that_an_entry_cannot_express_are_refused() {
     let tag = own("images:\n  - name: nginx\n    newTag: '2'\n");
     let digest = own("images:\n  - name: nginx\n    digest: sha256:ab\n");
     for (files, image) in [(&tag, "nginx"), (&digest, "nginx")] {
@@ -149,7 +149,7 @@ fn what_an_entry_cannot_say_is_refused() {
 }
 
 #[test]
-fn an_entry_that_serves_others_changes_only_with_all_of_them() {
+fn a_shared_image_entry_changes_only_if_all_objects_agree() {
     let files = own("images:\n  - name: nginx\n    newTag: '2'\n");
     assert_eq!(
         refusals(&files, &[("web", IMAGE, json!("nginx:3"))]),
@@ -174,7 +174,7 @@ fn an_entry_that_serves_others_changes_only_with_all_of_them() {
 }
 
 #[test]
-fn what_a_base_says_is_overridden_in_the_overlay() {
+fn images_and_replicas_of_a_base_are_overridden_in_the_overlay() {
     let plain = overlay("", "");
     assert_eq!(
         edits(&plain, &[("web", REPLICAS, json!(4))]),

@@ -31,7 +31,7 @@ outside
 ";
 
 #[test]
-fn a_generated_object_goes_with_its_entry_and_with_what_nothing_else_reads() {
+fn removal_deletes_the_generator_entry_and_its_unshared_inputs() {
     let known = Known::of(SHARED);
     let removed = known.generated(&["ConfigMap one"]);
     assert_eq!(
@@ -49,7 +49,7 @@ fn a_generated_object_goes_with_its_entry_and_with_what_nothing_else_reads() {
 }
 
 #[test]
-fn a_file_goes_with_the_last_entry_that_reads_it() {
+fn a_shared_input_is_deleted_with_its_last_generator() {
     let known = Known::of(SHARED);
     let removed = known.generated(&["ConfigMap two"]);
     assert_eq!(names(&removed.files), ["app/kustomization.yaml"]);
@@ -66,7 +66,7 @@ fn a_file_goes_with_the_last_entry_that_reads_it() {
 }
 
 #[test]
-fn a_kustomization_never_goes() {
+fn a_kustomization_used_as_generator_input_is_never_deleted() {
     let known = Known::of(
         "== app/kustomization.yaml
 configMapGenerator: [{name: one, files: [kustomization.yaml, below/Kustomization]}]
@@ -82,7 +82,7 @@ resources: []
 }
 
 #[test]
-fn what_another_kustomization_reads_stays() {
+fn an_input_of_another_kustomization_is_kept() {
     for reader in [
         "configMapGenerator: [{name: a, files: [../app/read.yaml]}]",
         "resources: [../app/read.yaml]",
@@ -115,7 +115,7 @@ metadata: {{name: two}}
 }
 
 #[test]
-fn the_last_entry_takes_its_key_along_and_the_kustomization_still_builds() {
+fn removing_the_last_generator_leaves_a_valid_kustomization() {
     for (before, after) in [
         (
             "namespace: team\nconfigMapGenerator:\n  - name: a\n    literals: [a=1]\ngeneratorOptions: # all\n  disableNameSuffixHash: true\n",
@@ -135,7 +135,7 @@ fn the_last_entry_takes_its_key_along_and_the_kustomization_still_builds() {
 }
 
 #[test]
-fn a_generator_that_is_never_written_keeps_its_entry() {
+fn removing_a_read_only_generator_is_refused() {
     let base = "== base/kustomization.yaml
 configMapGenerator:
   - {name: other, literals: [a=1]}
@@ -164,7 +164,7 @@ resources: [../base]
 }
 
 #[test]
-fn what_cannot_be_taken_out_stays_and_the_others_go() {
+fn a_refused_removal_does_not_block_others() {
     let known = Known::of(
         "== app/kustomization.yaml
 configMapGenerator: [{name: one, literals: [a=1]}]

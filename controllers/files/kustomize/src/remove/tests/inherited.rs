@@ -44,7 +44,7 @@ $patch: delete
 ";
 
 #[test]
-fn an_inherited_object_goes_by_a_patch_that_says_whose_it_is() {
+fn an_inherited_object_is_removed_by_a_marked_delete_patch() {
     let known = Known::of(TWO);
     let web = ["Deployment web"];
     let after = known.without(&web, known.inherited(&web));
@@ -75,7 +75,7 @@ fn each_object_goes_by_a_file_of_its_own() {
 }
 
 #[test]
-fn what_a_base_generates_goes_by_a_patch_too() {
+fn an_object_generated_by_a_base_is_removed_by_a_delete_patch() {
     let known = Known::of(
         "== base/kustomization.yaml
 configMapGenerator: [{name: settings, literals: [a=1]}]
@@ -96,7 +96,7 @@ namespace: team
 }
 
 #[test]
-fn a_patch_says_what_its_object_is_called_before_the_namespace_of_the_overlay() {
+fn a_delete_patch_uses_the_identity_before_the_overlay_namespace() {
     let chain = |middle: &str, app: &str| {
         Known::of(&format!(
             "== base/kustomization.yaml
@@ -174,7 +174,7 @@ resources: [../middle]
 }
 
 #[test]
-fn an_object_that_no_patch_can_name_alone_stays() {
+fn removal_is_refused_if_the_patch_target_is_ambiguous() {
     let folder = |namespace: &str| {
         Known::of(&format!(
             "== base/kustomization.yaml
@@ -212,7 +212,7 @@ resources: [../a, ../base]
 }
 
 #[test]
-fn a_file_is_named_after_its_object_as_far_as_it_has_to_be() {
+fn delete_patch_file_names_are_unique_and_independent_of_order() {
     let known = Known::of(TWO);
     let all = [
         (
@@ -251,7 +251,7 @@ fn a_file_is_named_after_its_object_as_far_as_it_has_to_be() {
 }
 
 #[test]
-fn a_name_that_no_file_system_holds_is_escaped_or_refused() {
+fn invalid_file_names_are_escaped_or_refused() {
     let named = |name: &str| {
         Known::of(&format!(
             "== base/kustomization.yaml
@@ -278,7 +278,7 @@ resources: [../base]
 }
 
 #[test]
-fn what_is_there_already_stays() {
+fn an_existing_file_at_the_patch_path_is_not_overwritten() {
     let known = Known::of(TWO);
     let web = "app/deployment-web-delete.yaml";
     let there = |bytes: &str| {
@@ -310,7 +310,7 @@ fn what_is_there_already_stays() {
 }
 
 #[test]
-fn a_folder_at_the_place_of_a_patch_stays() {
+fn a_directory_at_the_patch_path_refuses_the_removal() {
     let known = Known::of(&format!(
         "{TWO}== app/deployment-web-delete.yaml/a.txt\na\n"
     ));

@@ -72,7 +72,7 @@ fn found(known: &Known, going: &[RemovedObject<'_>]) -> Vec<String> {
 }
 
 #[test]
-fn entries_for_nothing_else_are_found() {
+fn orphaned_replicas_and_patch_entries_are_found() {
     let known = Known::of(FOLDER);
     let object = |title| known.object(title);
     let (web, set, shop) = (
@@ -110,7 +110,7 @@ fn entries_for_nothing_else_are_found() {
 }
 
 #[test]
-fn a_count_goes_with_its_last_workload_and_an_image_never_does() {
+fn orphaned_replicas_entries_are_removed_and_image_entries_kept() {
     let known = Known::of(FOLDER);
     let shop = known.object("Deployment shop");
     let found = orphans(
@@ -137,7 +137,7 @@ fn a_count_goes_with_its_last_workload_and_an_image_never_does() {
 }
 
 #[test]
-fn a_patch_for_nothing_else_keeps_its_object() {
+fn an_orphaned_patch_refuses_the_removal() {
     let known = Known::of(FOLDER);
     let own = known.object("Deployment own");
     let found = orphans(
@@ -171,7 +171,7 @@ fn a_patch_for_nothing_else_keeps_its_object() {
 }
 
 #[test]
-fn a_count_that_is_never_written_keeps_its_object() {
+fn an_orphaned_read_only_replicas_entry_refuses_the_removal() {
     let known = Known::of(
         "== app/kustomization.yaml
 resources: [web.yaml]

@@ -55,7 +55,7 @@ fn restored(known: &Known, wanted: &str) -> Option<Attempt> {
 }
 
 #[test]
-fn an_object_comes_back_with_every_byte_of_before() {
+fn restoring_an_object_restores_the_original_bytes() {
     for kustomization in [
         "# ours\nresources:\n- ../base # all\n",
         "resources:\n  - ../base\n\n# last\n",
@@ -79,7 +79,7 @@ fn an_object_comes_back_with_every_byte_of_before() {
 }
 
 #[test]
-fn an_object_is_known_by_what_is_live() {
+fn restore_matches_by_group_kind_namespace_and_name() {
     let known = folder("resources: [../base]\nnamespace: team\n");
     let all = ["Deployment team/web", "ConfigMap team/settings"];
     let after = known.without(&all, known.inherited(&all));
@@ -108,7 +108,7 @@ fn an_object_is_known_by_what_is_live() {
 }
 
 #[test]
-fn of_two_objects_of_one_name_the_one_in_the_namespace_comes_back() {
+fn restore_prefers_the_object_in_the_same_namespace() {
     let second = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\n---\n";
     let app = "== app/kustomization.yaml\nresources: [../base]\n";
     let known =
@@ -131,7 +131,7 @@ fn of_two_objects_of_one_name_the_one_in_the_namespace_comes_back() {
 }
 
 #[test]
-fn a_patch_goes_alone_and_only_where_it_keeps_the_object_away() {
+fn restore_keeps_other_patches_and_shared_patch_files() {
     let known = folder("resources: [../base]\n");
     let all = ["Deployment web", "ConfigMap a/settings"];
     let after = known.without(&all, known.inherited(&all));
@@ -154,7 +154,7 @@ fn a_patch_goes_alone_and_only_where_it_keeps_the_object_away() {
 }
 
 #[test]
-fn a_patch_that_was_edited_stays_and_the_object_away() {
+fn an_edited_delete_patch_refuses_the_restore() {
     let known = folder("resources: [../base]\n");
     let web = ["Deployment web"];
     let after = known.without(&web, known.inherited(&web));
@@ -182,7 +182,7 @@ fn a_patch_that_was_edited_stays_and_the_object_away() {
 }
 
 #[test]
-fn a_patch_of_somebody_else_keeps_what_it_takes_away() {
+fn a_user_written_delete_patch_refuses_the_restore() {
     let target = "resources: [../base]
 patches:
   - path: gone.yaml

@@ -34,7 +34,7 @@ fn beside(object: &Object, taken: &[&str]) -> Result<Placed, Unplaced> {
 }
 
 #[test]
-fn the_first_rung_decides() {
+fn precedence_is_by_type_then_default_then_kustomize_root_then_built_in() {
     let both = placement(
         &[
             ("v1/configmaps", "a/{name}.yaml"),
@@ -73,7 +73,7 @@ fn the_built_in_path_names_the_object() {
 }
 
 #[test]
-fn a_document_never_takes_a_name_that_means_something_else() {
+fn reserved_file_names_are_escaped() {
     for (name, expected) in [
         (
             "kustomization",
@@ -154,7 +154,7 @@ fn the_path_is_checked_again_when_it_is_rendered() {
 }
 
 #[test]
-fn each_rung_has_the_label_that_placements_are_counted_by() {
+fn placement_sources_have_stable_metric_labels() {
     let labels = [
         (PlacementSource::ByType, "by_type"),
         (PlacementSource::Default, "default"),
@@ -167,7 +167,7 @@ fn each_rung_has_the_label_that_placements_are_counted_by() {
 }
 
 #[test]
-fn a_template_without_a_legal_path_never_falls_to_the_next_rung() {
+fn an_invalid_path_does_not_fall_back_to_the_default_template() {
     let declared = placement(
         &[
             ("v1/configmaps", "{name}.yaml"),

@@ -43,7 +43,7 @@ fn a_key_names_one_type_in_one_version() {
 }
 
 #[test]
-fn a_route_of_a_sensitive_type_names_one_object() {
+fn a_template_for_a_sensitive_type_needs_namespace_and_name() {
     for good in [
         "{namespace}/secrets/{name}.yaml",
         "{name}-{namespace|_x}{sensitiveSuffix}",
@@ -67,7 +67,7 @@ fn a_route_of_a_sensitive_type_names_one_object() {
 }
 
 #[test]
-fn a_bundling_default_needs_a_route_for_each_sensitive_type() {
+fn a_bundling_default_needs_a_template_for_each_sensitive_type() {
     let secrets = ("v1/secrets", "{namespace}/{name}.yaml");
     for good in [
         "{namespace}/{group}/{resource}/{name}.yaml",
@@ -125,7 +125,7 @@ fn a_sensitive_object_that_still_reaches_a_shared_path_is_refused() {
 }
 
 #[test]
-fn every_fault_is_reported_at_once_with_its_field() {
+fn every_problem_is_reported_at_once_with_its_field() {
     let by_type = [
         ("apps/deployments", "{nmae}.yaml"),
         ("apps/v1/deployments", "/{name}"),
@@ -155,7 +155,7 @@ fn every_fault_is_reported_at_once_with_its_field() {
 }
 
 #[test]
-fn a_placement_survives_being_written_down() {
+fn a_placement_round_trips_through_json() {
     let declared = placement(
         &[("apps/v1/deployments", "{label:team|}/{name}.yaml")],
         Some("{namespace}/{group}/{resource}/{name}.yaml"),

@@ -57,7 +57,7 @@ fn every_variable_renders_as_documented() {
 }
 
 #[test]
-fn nothing_else_is_a_variable() {
+fn unknown_and_malformed_variables_are_rejected() {
     for (template, part) in [
         ("{uid}.yaml", "{uid} is not a variable"),
         ("{Name}.yaml", "write {name}"),
@@ -107,7 +107,7 @@ fn only_namespace_and_label_take_a_fallback() {
 }
 
 #[test]
-fn what_is_absent_has_a_bucket() {
+fn missing_labels_and_namespaces_use_their_fallback() {
     let none = config_map("a");
     let empty = config_map("a").labeled(json!({"team": ""}));
     let set = config_map("a").labeled(json!({"team": "payments"}));
@@ -181,7 +181,7 @@ fn an_empty_segment_disappears_and_an_empty_value_does_not() {
 }
 
 #[test]
-fn a_label_that_is_taken_out_is_rejected() {
+fn bookkeeping_labels_are_rejected() {
     for key in [
         "kustomize.toolkit.fluxcd.io/name",
         "kro.run/owned",

@@ -43,7 +43,7 @@ fn new_objects_share_a_new_file_in_the_order_of_their_identities() {
 }
 
 #[test]
-fn a_new_object_joins_a_file_only_without_loss() {
+fn a_new_object_is_appended_only_to_an_appendable_file() {
     let objects = [config_map("a")];
     let joins = admitted(Occupant::Plain { appendable: true }, &objects);
     assert_eq!(joins, (names(["a"]), codes([])));

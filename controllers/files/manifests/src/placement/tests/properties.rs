@@ -83,7 +83,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_breaks_the_parser(text in "\\PC{0,40}", odd in "[{}|/a-z:.]{0,24}") {
+    fn parsing_arbitrary_text_succeeds_or_reports_an_error(text in "\\PC{0,40}", odd in "[{}|/a-z:.]{0,24}") {
         let _read: Vec<_> = [Template::parse(&text), Template::parse(&odd)].into();
         let _key: Vec<_> = [TypeKey::parse(&text), TypeKey::parse(&odd)].into();
     }

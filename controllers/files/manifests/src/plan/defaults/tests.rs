@@ -119,7 +119,7 @@ fn a_crd_gives_each_served_version_its_defaults() {
 }
 
 #[test]
-fn a_record_that_is_broken_is_refused_with_its_place() {
+fn invalid_recorded_defaults_name_the_line_or_shape() {
     let message = |text: &str| record::read(text).unwrap_err().to_string();
     assert_eq!(
         message("{\"of\":\"v1 pods\"}\nx"),

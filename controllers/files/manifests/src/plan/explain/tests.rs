@@ -158,7 +158,7 @@ fn a_document_of_another_version_is_explained_with_the_line_of_its_version() {
 }
 
 #[test]
-fn a_document_that_cannot_be_edited_is_explained_with_the_lines_in_the_way() {
+fn a_duplicate_key_is_explained_with_the_line_to_remove() {
     let text = document("app", "data:\n  a: \"0\"\n  b: \"1\" # kept\n  a: \"1\"\n");
     let two = format!("{}---\n{text}", document("other", ""));
     let files = files(&[("live/x.yaml", &two)]);
@@ -216,7 +216,7 @@ fn a_hidden_path_is_explained_with_the_pattern_that_hides_it() {
 }
 
 #[test]
-fn nothing_of_a_sensitive_object_is_told() {
+fn explanations_withhold_sensitive_values() {
     let secret = |value: &str| {
         json!({
             "apiVersion": "v1", "kind": "Secret", "type": "Opaque",
@@ -243,7 +243,7 @@ fn nothing_of_a_sensitive_object_is_told() {
 }
 
 #[test]
-fn a_refused_placement_is_explained_with_a_template_that_has_room() {
+fn a_refused_placement_suggests_a_working_template() {
     let mut policy = policy();
     let templates = [("v1/configmaps", "notes.md/{name}.yaml")];
     policy.placement =
@@ -317,7 +317,7 @@ fn the_issues_of_a_folder_are_explained_one_by_one() {
 }
 
 #[test]
-fn only_the_mode_that_explains_does() {
+fn only_explain_mode_produces_explanations() {
     let text = document("app", "data: {a: \"${X}\"}\n");
     let files = files(&[("live/x.yaml", &text)]);
     let wish: [Intent; 1] = [upsert(&config_map("app", json!({"a": "secret-value"})))];
@@ -335,7 +335,7 @@ fn only_the_mode_that_explains_does() {
 }
 
 #[test]
-fn an_item_with_tokens_that_is_not_live_is_taken_out_whole() {
+fn the_fix_removes_a_list_item_with_tokens_that_is_not_live() {
     let text = document(
         "app",
         "env:\n- name: A\n  value: ${A}\n  other: ${B}\n- name: B\n  value: b\n",

@@ -49,7 +49,7 @@ fn edits_removals_and_new_objects_of_one_kustomization_land_together() {
 }
 
 #[test]
-fn a_file_that_empties_while_another_comes_is_one_change_of_the_list() {
+fn one_batch_removes_and_adds_resources_entries() {
     let bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
     let intents = [
         removal("a"),
@@ -66,7 +66,7 @@ fn a_file_that_empties_while_another_comes_is_one_change_of_the_list() {
 }
 
 #[test]
-fn the_last_object_may_go_while_one_comes() {
+fn the_last_resource_can_be_removed_or_replaced() {
     let bed = Bed::new()
         .with(ROOT, "namespace: demo\nresources:\n- a.yaml\n")
         .with("apps/a.yaml", &bare("a", "x"));
@@ -85,7 +85,7 @@ fn the_last_object_may_go_while_one_comes() {
 }
 
 #[test]
-fn an_entry_changes_when_all_its_objects_want_the_same() {
+fn a_shared_image_entry_changes_when_all_its_objects_agree() {
     let mut bed = folder(BUSY);
     bed.put(
         "apps/all.yaml",
@@ -149,7 +149,7 @@ fn a_replay_on_another_tip_does_what_was_decided() {
 }
 
 #[test]
-fn prune_modes_count_in_builds() {
+fn prune_modes_apply_in_kustomize_folders() {
     let sweep = |bed: &Bed| {
         bed.sweep(
             TypeId::new("", "configmaps"),
@@ -198,7 +198,7 @@ fn a_file_of_two_kustomizations_is_neither_changed_nor_removed_for_one() {
 }
 
 #[test]
-fn documents_of_one_file_come_go_and_change_in_a_build() {
+fn one_batch_adds_edits_and_removes_documents_of_one_file() {
     let mut bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n")
         .placed([("v1/configmaps", "all.yaml")]);
     let three = format!(

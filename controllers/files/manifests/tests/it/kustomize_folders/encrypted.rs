@@ -23,7 +23,7 @@ fn forget() -> Intent {
 }
 
 #[test]
-fn a_encrypted_file_is_listed_changed_and_taken_out() {
+fn an_encrypted_file_is_listed_edited_and_removed() {
     for root in [
         "namespace: demo\nresources:\n- web.yaml\n- all.yaml\n",
         "resources:\n- web.yaml\n- all.yaml\n",
@@ -89,7 +89,7 @@ fn a_plain_secret_that_is_listed_is_replaced_with_its_entry() {
 }
 
 #[test]
-fn without_a_key_a_secret_is_refused_and_its_neighbours_land() {
+fn without_a_key_a_secret_is_refused_and_other_objects_are_written() {
     let mut bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
     let outcome = bed.apply(&[bed.upsert(&secret("YQ==")), bed.upsert(&config("new", "x"))]);
     assert_eq!(outcome.refusals().count(), 1);
@@ -97,7 +97,7 @@ fn without_a_key_a_secret_is_refused_and_its_neighbours_land() {
 }
 
 #[test]
-fn a_root_that_is_made_lists_encrypted_files_and_no_configuration() {
+fn a_created_kustomization_lists_encrypted_files_but_not_sops_yaml() {
     let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
     bed.policy.bootstrap = true;
     let read = manifests::Placement::read(

@@ -64,7 +64,7 @@ fn an_input_of_another_build_is_not_edited_removed_or_a_duplicate() {
 }
 
 #[test]
-fn a_kept_index_follows_the_kustomizations_outside_of_its_folder() {
+fn a_cached_folder_tracks_kustomizations_outside_it() {
     let mut bed = governed().with(INPUT, &config("a", "x"));
     let mut folder = Folder::new(bed.policy.folder.clone());
     let mut documents = |bed: &Bed| {

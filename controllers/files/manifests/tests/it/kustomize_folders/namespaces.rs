@@ -15,7 +15,7 @@ fn named(root: &str, written: Option<bool>) -> Bed {
 }
 
 #[test]
-fn a_new_document_names_its_namespace_as_the_target_wants() {
+fn a_new_document_follows_serialize_namespace() {
     for (given, written, names) in [
         ("demo", None, false),
         ("demo", Some(true), true),
@@ -48,7 +48,7 @@ fn a_new_document_names_its_namespace_as_the_target_wants() {
 }
 
 #[test]
-fn an_edit_leaves_the_namespace_that_a_document_has_and_has_not() {
+fn an_edit_neither_adds_nor_removes_the_namespace_by_default() {
     for text in [bare("conf", "x"), config("conf", "x")] {
         let mut bed = named("namespace: demo\nresources: [conf.yaml]\n", None);
         bed.put("apps/conf.yaml", &text);
@@ -58,7 +58,7 @@ fn an_edit_leaves_the_namespace_that_a_document_has_and_has_not() {
 }
 
 #[test]
-fn a_setting_is_no_write_in_a_build() {
+fn serialize_namespace_alone_changes_no_file() {
     for written in [Some(true), Some(false)] {
         for text in [bare("conf", "x"), config("conf", "x")] {
             let mut bed = named("namespace: demo\nresources: [conf.yaml]\n", written);
@@ -69,7 +69,7 @@ fn a_setting_is_no_write_in_a_build() {
 }
 
 #[test]
-fn an_edit_brings_the_namespace_that_the_target_wants() {
+fn an_edit_applies_serialize_namespace() {
     for (written, before, after) in [
         (true, bare("conf", "x"), config("conf", "z")),
         (false, config("conf", "x"), bare("conf", "z")),
@@ -103,7 +103,7 @@ fn an_edit_brings_the_namespace_that_the_target_wants() {
 }
 
 #[test]
-fn a_namespace_that_a_root_overrides_is_a_relocation_under_every_setting() {
+fn a_namespace_overridden_by_the_root_is_refused_under_every_setting() {
     for written in [None, Some(true), Some(false)] {
         let mut bed = named("namespace: shop\nresources: [conf.yaml]\n", written);
         bed.put("apps/conf.yaml", &config("conf", "x"));
@@ -117,7 +117,7 @@ fn a_namespace_that_a_root_overrides_is_a_relocation_under_every_setting() {
 }
 
 #[test]
-fn objects_of_the_cluster_come_and_change_below_a_namespace() {
+fn cluster_scoped_objects_are_written_under_a_namespace_transformer() {
     let mut bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
     bed.mirror(ROLE);
     bed.mirror(&ROLE.replace(
@@ -141,7 +141,7 @@ fn objects_of_the_cluster_come_and_change_below_a_namespace() {
 }
 
 #[test]
-fn a_build_without_a_namespace_stands_for_the_only_one() {
+fn a_build_without_a_namespace_matches_only_if_serialize_namespace_is_false() {
     let mut bed = folder("resources:\n- web.yaml\n- all.yaml\n");
     bed.policy.serialize_namespace = Some(false);
     assert_eq!(bed.mirror(&web(1, "nginx:1.0")), Vec::<String>::new());

@@ -92,7 +92,7 @@ fn an_overlay_over_a_base_elsewhere_gets_objects_of_its_own() {
 }
 
 #[test]
-fn builds_elsewhere_keep_working() {
+fn a_removal_that_would_break_an_outside_build_is_refused() {
     // An overlay outside the folder patches one of its objects.
     let elsewhere = |bed: Bed, root: &str| {
         bed.with("prod/kustomization.yaml", root).with(
@@ -124,7 +124,7 @@ fn builds_elsewhere_keep_working() {
 }
 
 #[test]
-fn what_is_hidden_and_built_is_read_and_never_written() {
+fn an_ignored_resource_is_rendered_but_never_written() {
     for pattern in ["/base/", "a.yaml"] {
         let mut bed = own_base("").with("apps/.gittargetignore", &format!("{pattern}\n"));
         assert_eq!(bed.mirror(&config("a", "x")), Vec::<String>::new());
@@ -135,7 +135,7 @@ fn what_is_hidden_and_built_is_read_and_never_written() {
 }
 
 #[test]
-fn a_root_that_is_made_takes_in_what_is_a_document_and_builds() {
+fn a_created_kustomization_lists_the_existing_manifests() {
     let mut bed = Bed::new()
         .with("apps/one.yaml", &config("one", "x"))
         .with(
@@ -187,7 +187,7 @@ fn the_whole_repository_may_be_the_folder() {
 }
 
 #[test]
-fn generators_with_several_inputs_take_what_has_one_place() {
+fn a_generator_with_several_inputs_takes_edits_but_no_new_key() {
     let mut bed = Bed::new()
         .with(ROOT, "namespace: demo\ngeneratorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: conf\n  envs: [a.env, b.env]\n  literals: [c=3]\n  files: [d=d.txt]\n")
         .with("apps/a.env", "# a\r\na=1\r\n")

@@ -28,7 +28,7 @@ fn lives(root: &str) {
 }
 
 #[test]
-fn a_kustomization_lives_in_every_spelling() {
+fn edits_round_trip_in_every_yaml_style_of_a_kustomization() {
     for root in [
         "namespace: demo\nresources:\n- web.yaml\n- all.yaml\n",
         "namespace: demo\nresources:\n- web.yaml\n- all.yaml",
@@ -113,7 +113,7 @@ fn entries_are_edited_in_every_spelling() {
 }
 
 #[test]
-fn a_new_file_is_listed_in_a_list_that_has_a_name() {
+fn a_new_file_is_listed_in_a_kustomization_with_anchors() {
     for root in [
         "namespace: demo\nresources: &r\n- web.yaml\n- all.yaml\nvars: &v []\ncrds: *v\n",
         "namespace: demo\ncommonLabels: &l {}\ncommonAnnotations: *l\nresources: [web.yaml, all.yaml]\n",
@@ -125,7 +125,7 @@ fn a_new_file_is_listed_in_a_list_that_has_a_name() {
 }
 
 #[test]
-fn names_that_yaml_reads_otherwise_are_listed_as_they_are() {
+fn special_file_names_are_quoted_or_escaped_in_resources() {
     for (name, entry) in [
         ("system:node", "- system%3Anode.yaml"),
         ("x #y", "- 'x #y.yaml'"),

@@ -37,7 +37,7 @@ fn new_entries_are_marked_and_start_with_their_name() {
 }
 
 #[test]
-fn our_image_entry_goes_whatever_the_images_look_like() {
+fn undo_removes_the_image_entry_that_we_added() {
     let images = ["nginx", "nginx:v1", "nginx@sha256:aa", "nginx:v1@sha256:aa"];
     let trials = [
         "nginx:v2",
@@ -57,7 +57,7 @@ fn our_image_entry_goes_whatever_the_images_look_like() {
 }
 
 #[test]
-fn our_replicas_entry_goes_also_if_the_base_has_no_count() {
+fn undo_removes_the_replicas_entry_that_we_added() {
     let states = [web(3, "nginx:1.0"), web(1, "nginx:1.0")];
     assert_restored(&overlay(WEB, ""), &states);
     let without = |text: &str| text.replace("  replicas: 1\n", "");
@@ -69,7 +69,7 @@ fn our_replicas_entry_goes_also_if_the_base_has_no_count() {
 }
 
 #[test]
-fn a_persons_pin_stays_although_it_equals_the_base() {
+fn undo_keeps_a_user_entry_that_equals_the_base() {
     let pins = "images:\n- name: nginx\n  newTag: \"1.0\"\nreplicas:\n- name: web\n  count: 1\n";
     for trial in ["nginx:1.1", "nginx:1.0@sha256:aa", "other:1.0"] {
         assert_restored(&overlay(WEB, pins), &[web(2, trial), web(1, "nginx:1.0")]);
@@ -77,7 +77,7 @@ fn a_persons_pin_stays_although_it_equals_the_base() {
 }
 
 #[test]
-fn an_entry_without_its_marker_is_the_persons() {
+fn undo_keeps_an_entry_whose_marker_was_removed() {
     let mut bed = overlay(WEB, "");
     bed.mirror(&web(1, "nginx:1.1"));
     let taken_over = bed.text(ROOT).replace(MARKER, "");
@@ -87,7 +87,7 @@ fn an_entry_without_its_marker_is_the_persons() {
 }
 
 #[test]
-fn a_tag_that_we_add_to_a_persons_entry_goes() {
+fn undo_removes_the_tag_that_we_added_to_a_user_entry() {
     let start = overlay(WEB, "images:\n- name: nginx\n  newName: mirror/nginx\n");
     for trial in ["mirror/nginx:1.1", "mirror/nginx@sha256:aa"] {
         assert_restored(&start, &[web(1, trial), web(1, "mirror/nginx:1.0")]);
@@ -95,7 +95,7 @@ fn a_tag_that_we_add_to_a_persons_entry_goes() {
 }
 
 #[test]
-fn what_we_add_to_a_persons_patch_goes() {
+fn undo_removes_the_fields_that_we_added_to_a_user_patch() {
     let base = format!("{WEB}        resources:\n          limits: {{cpu: 0.5, memory: 1Gi}}\n");
     let live = |cpu: &str, memory: &str, policy: &str| {
         let limits =
@@ -131,7 +131,7 @@ fn what_we_add_to_a_persons_patch_goes() {
 }
 
 #[test]
-fn our_merging_generator_goes() {
+fn undo_removes_the_merging_generator_that_we_added() {
     let base = "configMapGenerator:\n- name: a\n  literals: [key=x]\ngeneratorOptions: {disableNameSuffixHash: true}\n";
     let mut start = overlay(WEB, "").with("base/kustomization.yaml", base);
     start.policy.kustomize.patches = PatchMode::Author;
@@ -139,7 +139,7 @@ fn our_merging_generator_goes() {
 }
 
 #[test]
-fn a_persons_comment_keeps_what_it_stands_on() {
+fn undo_keeps_lines_with_a_user_comment() {
     let states = [web(1, "nginx:1.1"), web(1, "nginx:1.0")];
     assert_restored(&overlay(WEB, "images: [] # filled by CI\n"), &states);
 
@@ -152,7 +152,7 @@ fn a_persons_comment_keeps_what_it_stands_on() {
 }
 
 #[test]
-fn a_persons_pin_below_our_key_stays() {
+fn undo_keeps_a_user_field_below_a_key_that_we_added() {
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n";
     let mut bed = overlay(WEB, "patches:\n- path: p.yaml\n").with("apps/p.yaml", patch);
     bed.policy.kustomize.patches = PatchMode::Author;

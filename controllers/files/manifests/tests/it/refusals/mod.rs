@@ -38,7 +38,7 @@ fn rows() -> Vec<Row> {
 }
 
 #[test]
-fn every_refusal_of_a_folder_has_its_case_and_an_accepted_twin() {
+fn every_refusal_is_triggered_and_resolved_by_its_repair() {
     let mut codes = BTreeSet::new();
     let mut issues = BTreeSet::new();
     let mut reasons = BTreeSet::new();

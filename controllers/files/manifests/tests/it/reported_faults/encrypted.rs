@@ -179,7 +179,7 @@ fn encrypted_documents_of_one_file_go_together_or_not_at_all() {
 }
 
 #[test]
-fn what_did_not_change_is_not_encrypted_again() {
+fn unchanged_secrets_are_not_encrypted_again() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     let lives: Vec<String> = (0..30)
@@ -204,7 +204,7 @@ fn what_did_not_change_is_not_encrypted_again() {
 }
 
 #[test]
-fn one_value_that_changes_leaves_the_others_and_the_data_key() {
+fn changing_one_value_keeps_other_ciphertexts_and_the_data_key() {
     let key = NewIdentity::generate();
     let names = ["a", "b", "c", "d", "e"];
     let live = |c: &str| {
@@ -235,7 +235,7 @@ fn one_value_that_changes_leaves_the_others_and_the_data_key() {
 }
 
 #[test]
-fn an_entry_of_keys_may_hold_several_with_comments_and_any_line_end() {
+fn a_key_file_may_have_several_keys_comments_and_crlf() {
     let [first, second] = [(); 2].map(|()| NewIdentity::generate());
     let entry = |key: &NewIdentity| key.entry().expose().to_string();
     let text = format!(
@@ -263,7 +263,7 @@ fn an_entry_of_keys_may_hold_several_with_comments_and_any_line_end() {
 }
 
 #[test]
-fn the_first_rule_that_matches_says_for_whom_and_a_conflict_is_refused_by_name() {
+fn the_first_matching_creation_rule_sets_the_recipients_or_refuses() {
     let [team, everybody, target] = [(); 3].map(|()| NewIdentity::generate());
     let rules = |first: &str, second: &str| {
         format!(
@@ -316,7 +316,7 @@ fn conflict_markers_refuse_the_folder_and_leave_the_file() {
 }
 
 #[test]
-fn values_of_two_versions_are_refused_until_a_person_decides() {
+fn a_file_with_merged_ciphertexts_is_refused_until_deleted() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     bed.mirror(&login());
@@ -362,7 +362,7 @@ fn values_of_two_versions_are_refused_until_a_person_decides() {
 }
 
 #[test]
-fn without_a_key_nothing_is_plain_nothing_goes_and_the_rest_is_written() {
+fn without_a_key_secrets_are_refused_and_kept_while_other_objects_are_written() {
     let key = NewIdentity::generate();
     let mut bed = Bed::new().encrypted_for(&key);
     bed.mirror(&login());
@@ -457,7 +457,7 @@ fn login_with(metadata: &str, values: &str) -> String {
 }
 
 #[test]
-fn what_other_tools_last_applied_is_not_written() {
+fn last_applied_annotations_of_other_tools_are_not_written() {
     for name in [
         "kapp.k14s.io/original",
         "kapp.k14s.io/original-diff",
@@ -472,7 +472,7 @@ fn what_other_tools_last_applied_is_not_written() {
 }
 
 #[test]
-fn a_encrypted_file_that_goes_is_not_shown() {
+fn the_diff_of_a_removed_encrypted_file_is_withheld() {
     let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
     bed.mirror(&login());
     let id = id("", "secrets", "login");
@@ -502,7 +502,7 @@ fn value_of(text: &str) -> Value {
 }
 
 #[test]
-fn a_token_of_a_secret_is_not_written_over_and_no_value_is_told() {
+fn a_token_in_a_secret_is_not_overwritten_and_no_value_is_shown() {
     let template = login_with(
         "  labels: {env: '${ENV}'}\n",
         "stringData: {p: '${HIDDEN}'}",
@@ -587,7 +587,7 @@ fn a_replaced_secret_keeps_its_metadata_but_not_the_copy_of_its_values() {
 }
 
 #[test]
-fn a_encrypted_document_keeps_its_version() {
+fn an_encrypted_document_keeps_its_version() {
     let mut bed = Bed::with_sensitive(&LISTED).encrypted_for(&NewIdentity::generate());
     bed.mirror(&tenant_secret("v1alpha1", PLAIN[1]));
     for mut bed in [bed.clone(), without_private_key(bed)] {
@@ -598,7 +598,7 @@ fn a_encrypted_document_keeps_its_version() {
 }
 
 #[test]
-fn a_encrypted_document_loses_its_namespace_only_with_another_change() {
+fn an_encrypted_document_loses_its_namespace_only_with_another_change() {
     let root = "namespace: demo\nresources:\n- demo/secrets/login.sops.yaml\n";
     let mut bed = Bed::new().encrypted_for(&NewIdentity::generate());
     bed.mirror(&login());
@@ -614,7 +614,7 @@ fn a_encrypted_document_loses_its_namespace_only_with_another_change() {
 }
 
 #[test]
-fn a_plain_secret_that_stands_alone_at_its_own_place_is_encrypted_there() {
+fn a_plaintext_secret_alone_at_its_template_path_is_encrypted_in_place() {
     const PLACE: &str = "apps/demo/login.yaml";
     let beside = format!("{}---\n{}", login(), config_map("conf", "one"));
     let mut bed = Bed::new()

@@ -124,7 +124,7 @@ fn an_edit_through_a_build_leaves_the_other_places_of_an_anchor() {
 }
 
 #[test]
-fn a_key_that_stands_twice_in_a_build_is_refused_where_it_stands() {
+fn a_duplicate_key_in_a_build_is_refused_at_its_line() {
     let mut bed = built("");
     let text = WEB.replace("  replicas: 1\n", "  replicas: 1\n  replicas: 2\n");
     bed.put("apps/web.yaml", &text);
@@ -206,7 +206,7 @@ fn replicas_that_an_autoscaler_sets_leave_the_entry_of_a_kustomization_alone() {
 }
 
 #[test]
-fn what_a_build_and_the_defaults_imply_makes_no_commit() {
+fn rendered_values_and_server_defaults_are_not_a_change() {
     let mut bed = built(
         "patches:\n- path: patch.yaml\nimages:\n- name: reg.test/web\n  digest: sha256:1111111111111111111111111111111111111111111111111111111111111111\n",
     );
@@ -334,7 +334,7 @@ fn an_edit_of_an_image_changes_the_keys_that_its_entry_has() {
 }
 
 #[test]
-fn a_folder_that_kustomize_cannot_build_is_refused_with_the_place() {
+fn a_broken_build_is_refused_with_its_file_and_line() {
     let mut missing = built("- gone.yaml\n");
     let refusal = missing.refused(&live());
     assert_eq!(refusal.scope, model::RefusalScope::Folder);
@@ -383,7 +383,7 @@ fn all_three_names_are_roots_and_two_at_once_are_refused() {
 }
 
 #[test]
-fn what_patches_and_generators_read_is_no_stray_file() {
+fn patch_and_generator_inputs_do_not_refuse_the_folder() {
     let mut bed = built(
         "patches:\n- path: patch.yaml\n  target: {kind: Deployment}\ngeneratorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: conf\n  envs: [conf.env]\n  files: [values.yaml, logo.png]\n",
     );
@@ -439,7 +439,7 @@ fn an_edit_lands_in_the_overlay_or_is_refused_and_the_base_never_changes() {
 }
 
 #[test]
-fn a_root_that_names_another_namespace_gets_no_object_and_a_nested_one_its_own() {
+fn a_new_object_needs_a_kustomization_with_its_namespace() {
     let mut bed = Bed::new().with(ROOT, "namespace: shop\nresources: []\n");
     for written in [None, Some(true), Some(false)] {
         bed.policy.serialize_namespace = written;
@@ -474,7 +474,7 @@ fn a_root_that_names_another_namespace_gets_no_object_and_a_nested_one_its_own()
 }
 
 #[test]
-fn an_object_is_followed_to_the_list_that_it_was_moved_to() {
+fn a_replay_finds_a_moved_resource() {
     let mut bed = built("- a.yaml\n").with("apps/a.yaml", &bare("a"));
     let outcome = bed.plan(&[bed.upsert(&config_map("a", "z"))], Mode::Apply);
     bed.remove("apps/a.yaml");

@@ -43,7 +43,7 @@ status: {{loadBalancer: {{}}}}
 }
 
 #[test]
-fn addresses_that_the_server_gave_stay_out_and_a_headless_service_stays_headless() {
+fn allocated_cluster_ips_are_omitted_but_none_is_kept() {
     let given = "{type: ClusterIP, clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7], ports: [{port: 80, protocol: TCP, targetPort: 80}], selector: {app: web}}";
     let text = new_document(&service(
         given,
@@ -173,7 +173,7 @@ spec:
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 #[test]
-fn what_was_last_applied_never_reaches_git() {
+fn the_last_applied_annotation_is_never_written() {
     let live = |value: &str| {
         format!(
             "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: conf\n  namespace: demo\n  annotations:\n    {LAST_APPLIED}: '{{\"data\":{{\"p\":\"ZEBRA-77\"}}}}'\ndata:\n  a: '{value}'\n"
@@ -192,7 +192,7 @@ fn what_was_last_applied_never_reaches_git() {
 }
 
 #[test]
-fn what_was_last_applied_to_a_secret_is_in_no_text_at_all() {
+fn the_last_applied_annotation_of_a_secret_is_never_written_or_shown() {
     let key = sops::NewIdentity::generate();
     let live = format!(
         "apiVersion: v1\nkind: Secret\nmetadata:\n  name: s\n  namespace: demo\n  annotations:\n    {LAST_APPLIED}: '{{\"data\":{{\"p\":\"WkVCUkEtNzc=\"}},\"stringData\":{{\"p\":\"ZEBRA-77\"}}}}'\ndata:\n  p: WkVCUkEtNzc=\n"
@@ -213,7 +213,7 @@ fn what_was_last_applied_to_a_secret_is_in_no_text_at_all() {
 }
 
 #[test]
-fn the_stamps_of_tools_are_neither_written_nor_taken_out_of_a_document() {
+fn bookkeeping_metadata_is_neither_added_nor_removed() {
     let live = "\
 apiVersion: apps/v1
 kind: Deployment
@@ -248,7 +248,7 @@ spec:
 }
 
 #[test]
-fn a_restart_is_written_as_what_a_person_asked_of_the_template() {
+fn the_restarted_at_annotation_is_written() {
     let live = |annotations: &str| {
         format!(
             "apiVersion: apps/v1
@@ -393,7 +393,7 @@ status: {replicas: 1}
 }
 
 #[test]
-fn what_belongs_to_another_object_is_left_out_with_its_owner() {
+fn controller_owned_objects_are_left_out() {
     let bed = Bed::new();
     for (kind, api_version, owner) in [
         ("ReplicaSet", "apps/v1", "Deployment"),
@@ -468,7 +468,7 @@ fn a_finalizer_of_the_cluster_is_not_added_to_those_of_a_person() {
 }
 
 #[test]
-fn a_storage_class_that_nobody_chose_is_not_added() {
+fn a_defaulted_storage_class_is_not_added() {
     let owns = |field: &str| {
         format!(
             "  managedFields: [{{manager: m, fieldsV1: {{'f:spec': {{'f:{field}': {{}}}}}}}}]\n"
@@ -486,7 +486,7 @@ fn a_storage_class_that_nobody_chose_is_not_added() {
 }
 
 #[test]
-fn a_service_account_stays_under_its_older_name() {
+fn the_deprecated_service_account_field_is_edited_in_place() {
     let held = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d, namespace: demo}\nspec:\n  template:\n    spec:\n      serviceAccount: one\n";
     let live = format!("{held}      serviceAccountName: one\n");
     let mut bed = Bed::new().with("apps/x.yaml", held);

@@ -42,7 +42,7 @@ fn files_that_are_no_manifests_are_left_alone() {
 }
 
 #[test]
-fn yaml_that_is_no_manifest_is_refused_with_the_line_that_hides_it() {
+fn non_manifest_yaml_is_refused_with_a_suggested_ignore_rule() {
     let values = "replicas: 2\n";
     let mut bed = Bed::new().with("apps/charts/values.yaml", values);
     let outcome = bed.plan(&[], Mode::Inspect);
@@ -67,7 +67,7 @@ fn yaml_that_is_no_manifest_is_refused_with_the_line_that_hides_it() {
 }
 
 #[test]
-fn every_checkout_can_hold_the_names_of_new_files() {
+fn new_file_names_are_valid_on_windows() {
     let names = [
         "system:demo:reader",
         "kubeadm:get-nodes",
@@ -176,7 +176,7 @@ fn a_decided_removal_follows_its_document_and_takes_no_other() {
 }
 
 #[test]
-fn our_own_change_of_a_home_is_one_step() {
+fn a_plaintext_secret_moves_to_its_encrypted_file_in_one_plan() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: s\n  namespace: demo\ndata:\n  p: cGxhaW4=\n";
     let key = sops::NewIdentity::generate();
     let mut bed = Bed::new()
@@ -268,7 +268,7 @@ fn an_escape_is_refused_before_anything_is_written() {
 }
 
 #[test]
-fn two_namespaces_never_share_a_document_without_one() {
+fn two_source_namespaces_are_refused_if_serialize_namespace_is_false() {
     let mut bed = Bed::new();
     bed.policy.serialize_namespace = Some(false);
     let intents = [

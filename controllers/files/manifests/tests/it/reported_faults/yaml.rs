@@ -149,7 +149,7 @@ fn config_map(name: &str, data: &[(&str, &str)]) -> String {
 const CONF: &str = "apps/demo/configmaps/conf.yaml";
 
 #[test]
-fn blanks_at_the_end_of_a_line_and_tabs_stand_in_a_block() {
+fn trailing_spaces_and_tabs_are_written_in_a_block_scalar() {
     let ini = "[main]\nkey = value \n\tindented = yes\nlast = 1\n";
     let mut bed = Bed::new();
     bed.mirror(&config_map("conf", &[("app.ini", ini)]));
@@ -168,7 +168,7 @@ fn blanks_at_the_end_of_a_line_and_tabs_stand_in_a_block() {
 }
 
 #[test]
-fn what_no_block_can_hold_is_quoted_and_nothing_beside_it_changes() {
+fn control_characters_are_written_in_double_quotes() {
     let plain = "one\ntwo \n";
     let mut bed = Bed::new();
     bed.mirror(&config_map(
@@ -231,7 +231,7 @@ fn live_with(entries: &[(String, &str)]) -> String {
 }
 
 #[test]
-fn digits_keep_their_quotes() {
+fn number_like_strings_are_quoted() {
     let wanted = entries(&NUMBER_LIKE);
     let mut bed = Bed::new();
     bed.mirror(&live_with(&wanted));
@@ -277,7 +277,7 @@ data:
 }
 
 #[test]
-fn words_that_a_reader_takes_for_a_boolean_or_nothing_are_quoted_keys_too() {
+fn boolean_and_null_like_keys_and_values_are_quoted() {
     let wanted = entries(&WORD_LIKE);
     let mut bed = Bed::new();
     bed.mirror(&live_with(&wanted));
@@ -469,7 +469,7 @@ fn an_edit_at_one_place_of_an_anchor_leaves_the_others() {
 }
 
 #[test]
-fn a_key_that_stands_twice_is_named_with_both_its_lines() {
+fn a_duplicate_key_is_reported_with_both_lines() {
     let twice = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: dup\n  namespace: demo\ndata:\n  colour: \"1\"\n  other: x\n  colour: \"2\"\n";
     let fine = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: fine\n  namespace: demo\ndata:\n  a: \"1\"\n";
     let mut bed = Bed::new()
